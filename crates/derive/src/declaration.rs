@@ -6,14 +6,14 @@ use syn::{
     parse_quote,
 };
 
-/// A struct or enum that can be derived for.
+/// A struct or enum that the derive macros support.
 pub(crate) struct Declaration {
     pub(crate) ident: Ident,
     /// The path of the `message` module, as the user's crate names it.
     pub(crate) module: Path,
     pub(crate) protocol: Option<String>,
     pub(crate) is_enum: bool,
-    /// The variants of an enum. A struct is its own only variant.
+    /// The variants of an enum. A struct is treated as a single variant.
     pub(crate) variants: Vec<Variant>,
 }
 
@@ -69,7 +69,7 @@ fn options(attributes: &[Attribute], mut root: Path) -> Result<(Path, Option<Str
     Ok((root, protocol))
 }
 
-/// The name becomes part of stream names, filters and Wireshark fields.
+/// Validates a protocol name, which becomes part of stream names, filters and Wireshark fields.
 fn protocol_name(literal: &LitStr) -> Result<String> {
     let name = literal.value();
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';

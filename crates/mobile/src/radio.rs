@@ -89,7 +89,7 @@ struct State {
 struct Link {
     id: LinkId,
     has_room: bool,
-    /// The task that waits for room.
+    /// The task that waits for the link to become writable.
     writer: Option<Waker>,
 }
 
@@ -151,7 +151,7 @@ impl RadioEvents {
 }
 
 impl RadioEvents {
-    /// Returns the receiver of one run of the radio, whose links have ids from `next_id`.
+    /// Returns the receiver for a radio that is being started. Its link ids begin at `next_id`.
     pub(crate) fn new(next_id: LinkId) -> Self {
         let state = State {
             queue: [RadioEvent::Available].into(),
@@ -164,7 +164,7 @@ impl RadioEvents {
         }
     }
 
-    /// Ends the run, and returns the first id that it has not used.
+    /// Closes all links, ignores later reports, and returns the first unused link id.
     pub(crate) fn stop(&self) -> LinkId {
         let mut state = lock(&self.state);
         state.end_all();
@@ -246,7 +246,8 @@ impl State {
     fn end(&mut self, number: i64) {
         if let Some(mut link) = self.links.remove(&number) {
             link.release();
-            // Never dropped: there is at most one for each link that was admitted.
+            // This event bypasses the queue limit: there is at most one `LinkDown` for each link
+            // that was admitted.
             self.queue.push_back(RadioEvent::LinkDown(link.id));
         }
     }

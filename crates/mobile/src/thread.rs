@@ -29,7 +29,8 @@ impl Thread {
                 Ok(runtime) => runtime.block_on(serve(start, reply, &running)),
                 Err(why) => drop(reply.send(Err(failed(why)))),
             }
-            // Last, because the runtime's tasks hold the file and the radio.
+            // Signal the exit only after the runtime is dropped, because the runtime's tasks hold
+            // the file and the radio.
             drop(running);
         };
         let builder = std::thread::Builder::new().name("peerglass".to_owned());

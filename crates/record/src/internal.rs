@@ -4,7 +4,7 @@
 //!
 //! A `sent` record has the size of its message, but the message may wait on a slow link, or never
 //! leave it. The simulator then writes *corrections*, so that the sizes and the corrections up to
-//! any time add up to the bytes that have left by then. A correction is a step of the reserved
+//! any time add up to the bytes transmitted by then. A correction is a step of the reserved
 //! operation [`STATE`], which readers that follow operations already skip.
 
 use data_encoding::HEXLOWER;
@@ -15,9 +15,10 @@ use peerglass_core::{Key, Peer, Value};
 use crate::What;
 pub use crate::operation_times::OperationTimes;
 
-/// The name of a correction for bytes that were counted, and have not left.
+/// The name of a correction for bytes that were counted as sent, but have not been transmitted.
 const UNSENT: &str = "unsent";
-/// The name of a correction for bytes that were unsent, and have left since.
+/// The name of a correction for bytes that were reported as unsent, and have since been
+/// transmitted.
 const LEFT: &str = "left";
 
 /// A filter for corrections.
@@ -45,7 +46,7 @@ pub fn chosen_key(detail: &str) -> Option<Key> {
 #[must_use]
 pub fn correction(to: Peer, protocol: &str, message: &str, bytes: i64) -> What {
     let step = Step::new(if bytes < 0 { UNSENT } else { LEFT })
-        // Every step of that operation names a field.
+        // Every step of the operation `STATE` names a field.
         .with("field", "traffic")
         .with("peer", to)
         .with(PROTOCOL, protocol)

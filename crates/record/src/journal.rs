@@ -40,8 +40,8 @@ pub enum Focus {
     /// Every view.
     #[default]
     All,
-    /// The topology: sent messages without their contents, links and roles. The times of
-    /// operations are noted too.
+    /// The topology: sent messages without their contents, links and roles. The times of operations
+    /// are tracked too.
     Topology,
     /// The operations of one peer: its records, its messages, and what those cause at other peers.
     Peer(Peer),
@@ -316,13 +316,13 @@ impl<R: Recorder + ?Sized> Journal<R> {
         self.note(time, peer, cause, |words| kind(words.describe(local)))
     }
 
-    /// Notes that `operation` takes a step, for a run whose steps are not recorded.
+    /// Extends the time span of `operation` to `time`, for a run whose steps are not recorded.
     #[doc(hidden)]
     pub fn note_operation(&mut self, time: Time, peer: Peer, operation: Operation) {
         self.operations.add(time, peer, operation);
     }
 
-    /// Removes and returns what [`Journal::note_operation`] has noted.
+    /// Removes and returns the time spans that [`Journal::note_operation`] has collected.
     #[doc(hidden)]
     pub fn take_operation_times(&mut self) -> OperationTimes {
         core::mem::take(&mut self.operations)
@@ -387,7 +387,8 @@ impl<R: Recorder + ?Sized> Journal<R> {
         Cause(self.next)
     }
 
-    /// Records that `packet` is received. Its fields are left out: they are in its cause.
+    /// Records that `packet` is received. Its fields are left out: they are in the `sent` record,
+    /// which is its cause.
     #[doc(hidden)]
     #[inline]
     pub fn note_received(&mut self, packet: &PacketView<'_, impl Describe>, cause: Cause) -> Cause {

@@ -31,8 +31,8 @@ struct Entry {
 }
 
 impl OperationTimes {
-    /// Returns a period with all steps that `peer` takes for the operation `name`, such as `kad#7`.
-    /// Returns `None` if none was noted.
+    /// Returns the time span that covers all steps that `peer` takes for the operation `name`, such
+    /// as `kad#7`. Returns `None` if no such step was added.
     #[must_use]
     pub fn of(&self, peer: Peer, name: &str) -> Option<RangeInclusive<Time>> {
         let entries = self.entries.get(peer.index())?.iter();

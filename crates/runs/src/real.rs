@@ -116,7 +116,8 @@ struct RealPeer {
 
 /// The real nodes that run a scenario.
 struct Cluster {
-    /// The scenario's side: it supplies the protocols and the actions, and computes the metrics.
+    /// The running scenario, which supplies the protocols and the actions, and computes the
+    /// metrics.
     live: Box<dyn Live>,
     members: Vec<RealPeer>,
 }
@@ -154,7 +155,7 @@ impl Cluster {
                 hosted: None,
             });
         }
-        // Add every node to the address book of each.
+        // `meet` adds a node to another node's address book.
         for one in &members {
             let info = one.node.info().await?;
             for other in &members {
@@ -255,7 +256,7 @@ fn now() -> Time {
     Time::ZERO + epoch.unwrap_or_default()
 }
 
-/// Waits for a time of the scenario.
+/// Sleeps until the scenario time `at`, reporting progress meanwhile.
 async fn wait(began: tokio::time::Instant, at: Time, progress: &mut impl FnMut(Time)) {
     let until = began + at.since(Time::ZERO);
     while tokio::time::Instant::now() < until {

@@ -1,6 +1,7 @@
-//! The colours of pictures, after Okabe and Ito's palette for colour-blind readers. A colour never
-//! stands alone: a word or a shape says the same.
+//! The colours of pictures, after Okabe and Ito's palette for colour-blind readers. Colour is never
+//! the only cue: a label or a shape conveys the same information.
 
+/// The default colour of text and lines.
 pub(crate) const INK: &str = "#1d232b";
 pub(crate) const MUTED: &str = "#5f6b78";
 pub(crate) const FAINT: &str = "#b9c2cc";
@@ -32,8 +33,8 @@ pub(crate) fn side(index: usize) -> &'static str {
     SIDES[index % SIDES.len()]
 }
 
-/// Returns the fill of a role. The roles of Raft and of swarms are the same in every picture; any
-/// other is coloured by its position in `roles`.
+/// Returns the fill of a role. The roles of Raft and of swarms have the same colour in every
+/// picture; any other is coloured by its position in `roles`.
 pub(crate) fn role(role: &str, roles: &[&str]) -> &'static str {
     match (role, roles.iter().position(|known| *known == role)) {
         ("leader" | "seeder", _) => light(2),

@@ -1,4 +1,5 @@
-//! The record that marks a run of which only a window, or what passed a filter, was recorded.
+//! The record that marks a run of which only a time window, or the records that passed a filter,
+//! were kept.
 //!
 //! It is a `fault` with a reserved name, so that older releases still read the run. Its `why` is the
 //! selection in the filter language. It is the first record, and is repeated at the window's end.
@@ -9,7 +10,7 @@ use crate::{Filter, Kind};
 /// The name of the record.
 pub const PARTIAL: &str = "partial";
 
-/// Returns what was recorded, if `record` marks a partial run.
+/// Returns the filter with which the run was recorded, if `record` marks a partial run.
 #[must_use]
 pub fn selection(record: &dyn Look) -> Option<Filter> {
     let is_mark = record.which()? == Kind::Fault && record.name()? == PARTIAL;

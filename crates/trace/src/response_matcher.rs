@@ -6,9 +6,10 @@
 //! has a different type than its request and, where messages have ids, the same id. The first such
 //! message fixes the type of the response, and later ones of that type are further parts of it.
 //!
-//! Bulk data waits for room on its stream, so such a response is caused by the response before it
-//! and not by its request. It answers the oldest waiting request of the same type that lists one of
-//! the same texts, such as a CID. Without recorded contents, only the type is compared.
+//! Bulk data is subject to backpressure on its stream, so such a response is caused by the response
+//! before it and not by its request. It answers the oldest waiting request of the same type that
+//! lists one of the same texts, such as a CID. Without recorded contents, only the type is
+//! compared.
 //!
 //! A one-way message can cause a request to its sender. Without ids, that looks exactly like a
 //! response, so such types are listed in [`ONE_WAY`].
@@ -54,7 +55,7 @@ impl ResponseMatcher {
     pub(crate) fn is_answered_by(&self, sent: &Row) -> bool {
         let kind = fingerprint::type_of(sent);
         let ids = self.id.zip(fingerprint::request_id(sent));
-        // Both sides count their requests, so equal ids alone prove nothing.
+        // Both sides number their requests independently, so equal ids alone prove nothing.
         ids.is_none_or(|(asked, answered)| asked == answered)
             && !self.is_one_way
             && kind != self.request_type

@@ -93,6 +93,7 @@ pub(crate) fn clipped(text: &str, max: usize) -> String {
     }
 }
 
+/// Returns a step's sentence without its reason: from its field `says`, or else its template.
 fn worded(step: &Row) -> Option<String> {
     let Some(says) = step.field("says") else {
         return templated(step);

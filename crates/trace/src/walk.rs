@@ -37,7 +37,8 @@ pub struct Walk {
     peer: Peer,
     operation: String,
     moments: Vec<Moment>,
-    /// The receivers of the requests that steps have announced, by the steps' cause.
+    /// The peers that steps have named, by the steps' cause. A step that names a peer *announces* a
+    /// request to it.
     announced: BTreeMap<Option<u64>, Vec<Peer>>,
     /// The records that requests led to: the request's index in `moments`, and the record's role.
     requests: Causes<(usize, Role)>,
@@ -278,7 +279,7 @@ impl Walk {
     }
 
     /// Notes which request `sent` answers. It follows a response to the one at index `previous`:
-    /// bulk data waits for room on its stream, so its cause is the response before it.
+    /// bulk data is subject to backpressure on its stream, so its cause is the response before it.
     fn next_on_stream(&mut self, previous: usize, sent: &Row) -> bool {
         let Some(kind) = self.matchers.get(&previous).map(|it| it.request_type) else {
             return false;

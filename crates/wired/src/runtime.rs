@@ -1,7 +1,7 @@
 //! [`Runtime`]: a protocol with its timers, and the persist-before-send rule.
 //!
-//! A driver calls one or more handlers into a [`Batch`], writes the batch's saves to disk, and only
-//! then takes its outputs:
+//! A driver collects the effects of one or more handler calls in a [`Batch`], writes the batch's
+//! saves to disk, and only then takes its outputs:
 //!
 //! ```text
 //!   Runtime::call ──▶ Batch ──take_saves──▶ disk
@@ -106,6 +106,7 @@ impl<P: Protocol> Runtime<P> {
         result
     }
 
+    /// Appends a step to `sink` for each state field that has changed since the last snapshot.
     fn show(
         &mut self,
         me: Peer,

@@ -24,7 +24,7 @@
 //!
 //! The analysis keeps the messages sent within the *horizon* (a maximum age), as [`Pairs`] does;
 //! each pair of peers that has communicated within the horizon; and the first examples and a count
-//! of each kind. A message that arrives later than the horizon is not judged.
+//! of each kind. A message that arrives later than the horizon is not checked.
 
 mod report;
 #[cfg(test)]
@@ -56,7 +56,9 @@ pub struct Anomalies {
     source: Source,
     /// Whether requests and responses may have been left out.
     is_partial: bool,
+    /// Matches requests with their responses.
     pairs: Pairs,
+    /// A reused buffer for the exchanges (requests with their outcomes) that `pairs` has finished.
     finished: Vec<Exchange>,
     messages: Causes<SentMessage>,
     /// The most recently sent message that has arrived, by sender, receiver and protocol (each
@@ -305,6 +307,7 @@ impl Anomalies {
         }
     }
 
+    /// Evicts the sent messages that are older than the horizon.
     fn forget(&mut self, now: Time) {
         while let Some((seq, message)) = self.messages.forget_older(now, self.horizon) {
             let when = format!("after {} s", self.horizon.as_secs_f64());

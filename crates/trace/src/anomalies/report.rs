@@ -102,7 +102,8 @@ impl Report {
         self.kinds.keys().any(|kind| kind.is_damage())
     }
 
-    /// Counts an anomaly, and keeps it as an example if there is room. `says` describes it.
+    /// Counts an anomaly, and keeps it as an example unless the limit is reached. `says` builds its
+    /// description.
     pub(super) fn note(
         &mut self,
         kind: Kind,

@@ -35,7 +35,7 @@ use super::select::Rows;
 use crate::json::{BUFFER, EXACT, put_contents, put_key, put_number, put_text};
 use crate::{Kind, Row};
 
-/// The position of an operation in the timeline.
+/// The track of the timeline (a thread) on which an operation is drawn.
 struct Lane {
     protocol: String,
     /// The lane's number within its protocol, from 1.
@@ -48,10 +48,10 @@ struct Lane {
 #[derive(Default)]
 struct Timeline {
     bytes: Vec<u8>,
-    /// The threads of each peer.
+    /// Each peer's thread ids, by protocol and lane number.
     threads: BTreeMap<Peer, BTreeMap<(String, usize), u64>>,
-    /// For each lane of a peer's protocol, the end time of its last operation; `None` while that is
-    /// running.
+    /// For each lane of a peer's protocol, the end time of its last operation; `None` while that
+    /// operation is running.
     lanes: BTreeMap<(Peer, String), Vec<Option<Time>>>,
     events: u64,
 }

@@ -1,5 +1,5 @@
 //! A dissector for Wireshark and tshark, in Lua: it reads our captures ([`pcapng`](super::pcapng)),
-//! and the bytes of the messages in them by the formats that codecs give
+//! and the bytes of the messages in them using the field layouts that codecs declare
 //! ([`Codec::formats`](peerglass_core::Codec::formats)).
 //!
 //! Wireshark names a field by protocol and field name: `peerglass.kad.key`. If two messages of a

@@ -171,7 +171,8 @@ impl Entries {
         let (Some(row), Some((from, to))) = (message.row(), message.ends()) else {
             return;
         };
-        // Only the brief form is counted to the end, for the error.
+        // Once the limit is exceeded, only the brief form keeps counting, because the error reports
+        // its totals.
         if !message.kept || (self.is_full() && !self.is_brief) {
             return;
         }
@@ -206,7 +207,7 @@ impl Entries {
         self.add(row.seq, [row.peer; 2], line);
     }
 
-    /// Keeps the line, unless there is too much anyway and only the counts are of interest.
+    /// Counts the line's characters, and stores the line unless the size limit is exceeded.
     fn add(&mut self, seq: u64, peers: [Peer; 2], line: String) {
         self.characters += length(&line) as u64;
         if !self.is_full() {

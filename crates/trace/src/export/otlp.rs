@@ -223,6 +223,8 @@ impl Traces {
         self.add(span);
     }
 
+    /// Handles a record that is not a message: a step becomes an event of its operation's span, and
+    /// any other record a span of its own.
     fn other(&mut self, marked: &MarkedRow) {
         let MarkedRow { row, kept } = marked;
         let time = self.unix_ns(row.time);
@@ -306,6 +308,7 @@ impl Traces {
     }
 }
 
+/// Creates the span of the operation whose first step is `row`.
 fn begin(row: &Row, context: TraceContext, time: u64) -> Span {
     let operation = row.operation.as_deref().unwrap_or_default();
     let name = match row.field("job") {

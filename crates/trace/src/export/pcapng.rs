@@ -153,6 +153,8 @@ impl PacketQueue {
         }
     }
 
+    /// Attaches the outcome `name` to the sender's packet, and queues the receiver's packet if the
+    /// message arrived.
     fn end(&mut self, name: &'static str, MarkedRow { mut row, mut kept }: MarkedRow) {
         let mut outcome = Outcome {
             name: Some(name),

@@ -1,4 +1,4 @@
-//! `jsonl`, `json`, `csv`: every record that passes, with all its columns.
+//! `jsonl`, `json`, `csv`: every record that passes the filter, with all its columns.
 //!
 //! The lines are those of [`crate::json`] and [`crate::csv`]. JSON Lines begin with the header, to
 //! which the filter is added; they can be read by [`Reader`](crate::Reader) and exported again. The

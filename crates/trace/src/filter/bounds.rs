@@ -29,7 +29,7 @@ pub struct Bounds {
     pub seq: Ranges,
     /// Times, in nanoseconds since the run's epoch.
     pub time: Ranges,
-    /// The admitted owners of a record.
+    /// The admitted values of the column `peer`.
     pub peers: Ranges,
     /// The admitted other peers. If this is set, a record without another peer does not pass.
     pub others: Option<Ranges>,
@@ -285,6 +285,7 @@ impl Kinds {
             .filter(move |name| self.contains(name))
     }
 
+    /// Returns the kinds that may pass `check`, or its negation.
     fn passing(check: &Check, negated: bool) -> Self {
         let known = What::NAMES
             .iter()

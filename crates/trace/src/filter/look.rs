@@ -59,8 +59,8 @@ pub trait Look {
     fn is_correction(&self) -> bool {
         self.name().and_then(sign).is_some() && self.is_state()
     }
-    /// Returns the bytes that this record adds to its peer's outbound traffic: those that have left
-    /// the peer. Every view counts traffic with this.
+    /// Returns the bytes that this record adds to its peer's outbound traffic: those actually
+    /// transmitted (not those remaining). Every view counts traffic with this.
     #[doc(hidden)]
     fn bytes_left(&self) -> i64 {
         match self.which() {

@@ -119,8 +119,7 @@ impl Clock {
     fn next(&self, relation: &ClockRelation, via: usize, next_is_late: bool) -> Self {
         let early = i128::from(relation.from.as_nanos());
         let late = early + relation.offset;
-        // When the early clock shows `early`, the late one shows `late`, and it runs faster by
-        // `relation.drift`.
+        // When clock A shows `early`, clock B shows `late`. B runs faster by `relation.drift`.
         let (neighbour_time, own_time, rate) = if next_is_late {
             (late, early, 1.0 / (1.0 + relation.drift))
         } else {
@@ -140,13 +139,13 @@ impl Clock {
     }
 }
 
-/// The relation between two nodes' clocks. The *early* one is that of the run with the lower index;
-/// when it shows `from`, the *late* one shows `offset` more.
+/// The relation between two nodes' clocks. Clock A is that of the run with the lower index; when it
+/// shows `from`, clock B shows `offset` more.
 #[derive(Clone, Copy, Debug)]
 struct ClockRelation {
     from: Time,
     offset: i128,
-    /// How much faster the late clock runs: 1e-6 is one part per million.
+    /// How much faster clock B runs: 1e-6 is one part per million.
     drift: f64,
     /// The error bound of `offset`. Both are in nanoseconds.
     bound: i128,
@@ -207,13 +206,13 @@ fn nearest(
     candidates.min_by_key(|(node, clock)| (clock.bound_ns, *node))
 }
 
-/// The messages between two nodes, as times on the early clock and apparent delays, both relative
-/// to the first message.
+/// The messages between two nodes, as times on clock A and apparent delays, both relative to the
+/// first message.
 #[derive(Debug, Default)]
 struct Delays {
-    /// The first message's time on the early clock, and its time on the late one minus that, in ns.
+    /// The first message's time on clock A, and its time on clock B minus that, in ns.
     first: Option<(i128, i128)>,
-    /// The messages sent by the node with the early clock; `back` has those sent to it.
+    /// The messages sent by the node with clock A; `back` has those sent to it.
     forward: Vec<(f64, f64)>,
     back: Vec<(f64, f64)>,
 }

@@ -20,6 +20,7 @@ pub struct Woven<'a, I> {
     peers: Peers<'a>,
     /// The sequence number of the next merged record.
     seq: u64,
+    /// The time of the previous merged record. Merged times never decrease.
     last: Time,
     /// The number of receipts that were moved to their send time.
     clamped: u64,
@@ -134,6 +135,8 @@ impl<I> Woven<'_, I> {
             .is_some_and(|next| next.seq <= of.sent)
     }
 
+    /// Converts a record to the merged run's sequence numbers, clock and peer numbers. `waits` is
+    /// true for a receipt that is emitted before its sent record, to break a cycle.
     fn rewrite(&mut self, run: usize, mut row: Row, waits: bool) -> Row {
         let clock = self
             .plan

@@ -35,7 +35,7 @@
 //!
 //! A request expires when it is older than the horizon, 30 seconds by default, and everything that
 //! it caused is forgotten at the same age. Memory therefore holds the messages sent within the
-//! horizon, plus one number for the contents of each message within twice that, to detect
+//! horizon, plus a hash of the contents of each message within twice that, to detect
 //! retransmissions. An exchange is emitted once it is final: when its response arrives, or when it
 //! expires. If the network duplicates a message and delivers either copy, the message does not
 //! count as lost.
@@ -90,6 +90,7 @@ type RequestKey = (Peer, Peer, u64);
 struct OpenExchange {
     /// `None` once the exchange has been emitted.
     exchange: Option<Exchange>,
+    /// The requester and the responder.
     ends: (Peer, Peer),
     /// The request's arrival time.
     arrived: Option<Time>,
@@ -225,8 +226,8 @@ impl Pairs {
 
     /// Returns the request of `asker` that `row` answers, where `row` follows another response.
     ///
-    /// Bulk data waits for room on its stream, so its cause is the response before it. `previous`
-    /// is the hash of the type of the request which that response answered.
+    /// Bulk data is subject to backpressure on its stream, so its cause is the response before it.
+    /// `previous` is the hash of the type of the request which that response answered.
     fn next_on_stream(&self, row: &Row, asker: Peer, previous: u64) -> Option<u64> {
         let ends = (asker, row.peer);
         let mut waiting = self
@@ -277,6 +278,7 @@ impl Pairs {
         }
     }
 
+    /// Finishes the exchange `id`, whose response has arrived as `row`.
     fn answered(&mut self, row: &Row, id: u64) -> Option<Exchange> {
         let open = self.open.get_mut(&id)?;
         let exchange = open.exchange.take()?;
@@ -344,6 +346,8 @@ impl Pairs {
         self.note(row, from, row.seq, Role::Arrival);
     }
 
+    /// Stores the role of `row` in the exchange `id`, for later records that name it as their
+    /// cause.
     fn note(&mut self, row: &Row, other: Peer, id: u64, role: Role) {
         self.roles.note(row, Member { id, role, other });
     }

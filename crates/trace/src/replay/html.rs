@@ -1,8 +1,8 @@
 //! A replay as one self-contained web page: the document and the player from `viewer/`.
 //!
-//! The player is written as ES modules, so that a linter can check each file alone. A page without
-//! requests cannot import, so the modules are joined into one block without their `import` lines
-//! and `export` keywords. `docs/player.md` describes the player.
+//! The player is written as ES modules, so that a linter can check each file alone. The page makes
+//! no HTTP requests and cannot import them, so the modules are joined into one block without their
+//! `import` lines and `export` keywords. `docs/player.md` describes the player.
 
 use std::io::{self, Write};
 
@@ -70,7 +70,7 @@ const MODULES: &[&str] = &[
 
 const STYLE: &str = concat!(viewer!("style.css"), viewer!("live.css"),);
 
-/// Allows the page's own script and style, and no load of any kind.
+/// The Content Security Policy: allows inline script and style, and no external resource.
 const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
                       base-uri 'none'; form-action 'none'";
 

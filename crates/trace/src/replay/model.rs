@@ -28,7 +28,8 @@ pub struct Replay {
     pub(crate) opening: Option<f64>,
     pub(super) chosen_picture: Option<Picture>,
     pub(crate) warnings: Vec<String>,
-    /// The warnings that a kind of record is absent, which a running simulation may still write.
+    /// The subset of `warnings` about absent kinds of record. A simulation that is still running
+    /// may write such records later.
     pub(crate) gaps: Vec<String>,
     pub(crate) peers: Vec<Peer>,
     pub(crate) messages: Vec<Row<Message>>,

@@ -248,12 +248,13 @@ pub(crate) enum LinkKind {
     Transfer,
 }
 
-/// A change in the count of the bytes that have left a peer, at one instant.
+/// A change in the count of the bytes that a peer has transmitted, at one instant.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Correction {
     pub(crate) from: u32,
     pub(crate) to: u32,
-    /// Negative for bytes of earlier messages that have not left, and positive once they do.
+    /// Negative for bytes of earlier messages that are not yet transmitted, and positive once they
+    /// are.
     pub(crate) bytes: i64,
 }
 
@@ -274,7 +275,7 @@ pub(crate) struct Fault {
     pub(crate) sides: Option<Vec<Vec<u32>>>,
     pub(crate) direction: Option<Direction>,
     pub(crate) text: String,
-    /// Whether it is a late arrival or an orderly departure. Pictures call neither a fault.
+    /// Whether it is a late start or an orderly departure, which pictures do not label as faults.
     pub(crate) planned: bool,
 }
 
@@ -362,7 +363,8 @@ pub(crate) struct Progress {
     pub(crate) states: String,
 }
 
-/// Rounding keeps the document short, and hides how platforms differ in sines and logarithms.
+/// Rounds to a multiple of `1 / scale`. This keeps the document short, and hides platform
+/// differences in sines and logarithms.
 pub(super) fn rounded(value: f64, scale: f64) -> f64 {
     (value * scale).round() / scale
 }

@@ -12,8 +12,8 @@ pub fn is_index_block<L: Look + ?Sized>(step: &L) -> bool {
     matches!(step.field("cid").as_deref(), Some(Value::Text(cid)) if is_index(cid))
 }
 
-/// Returns whether the text of a CID is that of version 1 with the codec `dag-pb`. Version 0 does
-/// not tell, because its leaves have that codec too.
+/// Returns whether the text of a CID is that of version 1 with the codec `dag-pb`. A version 0 CID
+/// cannot be classified, because its leaves have that codec too.
 pub(crate) fn is_index(cid: &str) -> bool {
     cid.starts_with("bafy")
 }

@@ -80,7 +80,7 @@ impl fmt::Display for Walk {
         if !shown.candidates.is_empty() {
             return f.write_str(LEGEND);
         }
-        // A lookup names each peer that it asks; a flood or a campaign does not.
+        // A lookup names each peer that it asks; a flood or a Raft election does not.
         write!(
             f,
             "\n      only requests that a step names are counted; `inspect --follow {}:{name}` shows the others",

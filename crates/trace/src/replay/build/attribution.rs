@@ -1,9 +1,11 @@
 //! [`Attribution`]: which operation a message belongs to, found by causality alone.
 //!
-//! A step that names a peer announces the message that its handler sends to that peer; a step that
-//! names none claims the handler's other messages. What other peers send because of such a message
-//! belongs to the same operation, whether it is a response or a forwarded query. An *ask* (an
-//! application request) has no steps, so everything that follows from its command belongs to it.
+//! If a step names a peer, the next message that its handler sends to that peer belongs to the
+//! step's operation (the step *announces* it). If a step names no peer, the handler's other
+//! messages belong to its operation (the step *claims* them). What other peers send because of such
+//! a message belongs to the same operation, whether it is a response or a forwarded query. An *ask*
+//! (an application request) has no steps, so everything that follows from its command belongs to
+//! it.
 
 use std::collections::VecDeque;
 
@@ -25,7 +27,8 @@ const MESSAGES_REAL: usize = 100_000;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Tag {
     pub(super) name: OperationId,
-    /// Whether its peer's steps decide which of that peer's messages belong to the operation.
+    /// True for an operation with steps, false for an ask. At the peer that runs such an operation,
+    /// messages do not inherit the tag: a step must announce or claim them.
     pub(super) is_owned: bool,
 }
 
@@ -117,7 +120,8 @@ impl Attribution {
         found.is_some()
     }
 
-    /// Returns the operation of a step, command, event or fault, given the one that it names.
+    /// Returns the operation of a step, command, event or fault, given the operation that the
+    /// record itself names (`own`).
     pub(super) fn other(
         &mut self,
         record: &(impl Look + ?Sized),

@@ -42,7 +42,7 @@ pub(super) struct Faults {
 #[derive(Debug)]
 struct LinkFault {
     row: Row<Fault>,
-    /// The rules that are not over, as recorded.
+    /// The rules that are still active, as recorded.
     rules: Vec<String>,
     /// The sides of the row, as recorded.
     sides: Vec<Ranges>,
@@ -82,7 +82,7 @@ impl Faults {
                 }
                 match PEER_FAULTS.into_iter().find(|kind| *kind == name) {
                     Some(kind) if is_recovery(detail) => self.end(record.peer, kind, now, store),
-                    // A torn write is over at once.
+                    // A torn write is instantaneous, so it gets no row.
                     Some(_) if PeerText::parse(detail) == Some(PeerText::LostWrite) => {}
                     Some(kind) => self.begin(record, kind, now, None, store),
                     None => {}
@@ -102,7 +102,8 @@ impl Faults {
         rest.for_each(|row| store.keep(row));
     }
 
-    /// A simulated peer that joins late is `unstarted` until then.
+    /// Handles an `up` record. A simulated peer that joins late gets an `unstarted` row up to its
+    /// first start.
     fn up(&mut self, peer: Peer, now: Cursor, store: &mut Store) {
         self.end(peer, "down", now, store);
         if !self.started.insert(peer) {
@@ -162,7 +163,8 @@ impl Faults {
         store: &mut Store,
     ) {
         let mut text = LinkText::parse(detail);
-        // The rest is the same in both records of a fault.
+        // Without `is_over`, the records that begin and end a fault have the same text, which
+        // identifies the rule.
         let is_over = std::mem::take(&mut text.is_over);
         let rule = &text.to_string();
         if is_over {

@@ -126,7 +126,7 @@ enum Raw<'a> {
     /// Numbers with commas between them.
     Peers(&'a str),
     Key(&'a str),
-    /// Only the parser can tell what it is, or whether the field exists.
+    /// A full parse is needed to determine the value, or whether the field exists.
     Other,
 }
 

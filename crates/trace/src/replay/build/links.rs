@@ -37,7 +37,8 @@ impl Links {
         self.open.len().max(self.transfers.len())
     }
 
-    /// A peer resumes in the instant in which it comes up, or not at all.
+    /// Closes the contacts of a restarted peer that did not restore its routing table. Its `resume`
+    /// step would have had the same timestamp as its `up` record.
     pub(super) fn advance(&mut self, now: Cursor, store: &mut Store) {
         if self.restarted.is_some_and(|(_, up)| up.time < now.time) {
             self.forget_restarted(store);
@@ -86,8 +87,9 @@ impl Links {
         }
     }
 
-    /// Takes a message that has ended. Blocks between two peers arrive one after the other, so each
-    /// flows from its sending, or from the arrival of the previous one.
+    /// Adds a transfer row if `message` delivered a data block. Blocks between two peers arrive in
+    /// sequence, so a block's transfer starts at the later of its send time and the previous
+    /// block's arrival.
     pub(super) fn add_transfer(
         &mut self,
         outcome: &dyn Look,
@@ -186,7 +188,7 @@ impl Links {
     }
 }
 
-/// Returns whether the contents of a Bitswap message list blocks, but none of data.
+/// Returns whether the contents of a Bitswap message list only non-leaf blocks of a Merkle DAG.
 fn has_only_non_leaf_blocks(contents: &str) -> bool {
     let list = contents.split_once("blocks=[");
     let list = list.and_then(|(_, rest)| rest.split_once(']'));

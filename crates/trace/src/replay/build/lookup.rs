@@ -88,7 +88,7 @@ impl Lookup {
         self.current = Some(row);
     }
 
-    /// Hands over the last row, which stays open if the lookup has no `end`.
+    /// Stores the last row, which stays open if the lookup has no `end`.
     pub(super) fn end(self, end: Option<Cursor>, store: &mut Store) {
         match (self.current, end) {
             (Some(row), Some(end)) => store.put(row.closed(end)),

@@ -34,6 +34,7 @@ pub(super) struct Messages {
     has_unsent: bool,
     /// The messages in flight and those in `ended`, by their sent record.
     rows: FxHashMap<u64, Box<Row<Message>>>,
+    /// The sent records of the remembered messages that have ended, oldest first.
     ended: BinaryHeap<Reverse<u64>>,
     /// The templates of labels, by the type of message.
     templates: BTreeMap<String, String>,
@@ -104,7 +105,8 @@ impl Messages {
         self.rows.insert(now.record, row);
     }
 
-    /// Takes the outcome of a message, and returns its row unless it is a copy or not selected.
+    /// Takes the outcome of a message, and returns its row unless it is a duplicate or not
+    /// selected.
     pub(super) fn arrived(
         &mut self,
         record: &dyn Look,
@@ -143,7 +145,7 @@ impl Messages {
 
     /// Returns whether the replay has a message with a nominal flight time.
     pub(super) fn finish(self, store: &mut Store) -> bool {
-        // In order, so that the store has few rows to move.
+        // Sort first, so that the store's own sort has few rows to move.
         let mut rest = Vec::from_iter(self.rows);
         rest.sort_unstable_by_key(|(sent, _)| *sent);
         rest.into_iter().for_each(|(_, row)| store.keep(*row));

@@ -170,7 +170,8 @@ impl Builder {
         self.store.check(open)
     }
 
-    /// Returns whether the window lies so far back that further records are of no use.
+    /// Returns whether enough records have been read past the window, so that further records are
+    /// ignored.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.read_ahead >= LOOKAHEAD
@@ -231,10 +232,10 @@ impl Builder {
         }
     }
 
-    /// Moves on to the time of `record`, and notes its peers.
+    /// Advances the cursor to `record`, and registers the peers that it names.
     fn advance(&mut self, kind: Kind, record: &dyn Look) {
         let origin = *self.origin.get_or_insert(record.time());
-        // The order of rows must hold even if a file's times do not.
+        // Keep time monotonic, so that rows stay ordered even if a file's timestamps go backwards.
         let time = seconds(record.time().since(origin)).max(self.now.time);
         self.now = Cursor::new(time, Some(record.seq()));
         let is_ahead = self.store.is_after(time) || (self.has_ended && self.messages.len() == 0);
@@ -375,7 +376,8 @@ impl Builder {
         let now = self.now;
         let store = &mut self.store;
         self.seen.contents |= kind == Kind::Step;
-        // Most records here are steps, and of those only a lookup's first can state a key.
+        // Most records here are steps, and of those only a lookup's first can give a peer's DHT
+        // key.
         if kind != Kind::Step || record.name() == Some("begin") {
             self.peers.learn(record, store);
         }
@@ -480,7 +482,7 @@ fn applicable<const N: usize>(warnings: [(bool, &str); N]) -> impl Iterator<Item
 pub struct LiveRows(Builder);
 
 impl LiveRows {
-    /// Starts with the document, whose tables are empty.
+    /// Starts a stream. Its first line is the replay's JSON document, with empty tables.
     #[must_use]
     pub fn new(header: &RunHeader, selection: Selection) -> Self {
         let mut builder = Builder::new(header, selection);

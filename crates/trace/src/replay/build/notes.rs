@@ -26,7 +26,8 @@ pub(super) const OMITTED: &str = "Routine steps are omitted because there are mo
 pub(super) struct Notes {
     /// The last notes before the window, which are still displayed at its start.
     earlier: VecDeque<Row<Note>>,
-    /// The routine steps, whose sentences are made once it is known that they are not too many.
+    /// The routine steps, each with its operation and cursor. Their sentences are formatted at the
+    /// end, and only if `MAX_STEPS` was not exceeded.
     steps: Vec<(Unparsed, Option<String>, Cursor)>,
     omits_steps: bool,
     /// The text of each request, by its number.

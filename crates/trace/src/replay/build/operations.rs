@@ -64,8 +64,8 @@ impl Operations {
         self.tracked.len()
     }
 
-    /// Takes any record. If it is selected for the replay (`is_wanted`), it may begin an operation.
-    /// Returns whether it ends one.
+    /// Processes a record of any kind. If it is selected for the replay (`is_wanted`), it may begin
+    /// an operation. Returns whether it ends one.
     pub(super) fn add(&mut self, step: &Step<'_>, is_wanted: bool, store: &mut Store) -> bool {
         let record = step.record;
         let Some(name) = step.name else {
@@ -73,7 +73,8 @@ impl Operations {
             return is_down && self.abandon(record.peer(), step.now, store);
         };
         if let Some(tracked) = self.tracked.get_mut(&name) {
-            // Checked here, so that a simulation's rows do not depend on the time of a sweep.
+            // Expiry is also checked here, so that a simulation's rows do not depend on the time of
+            // a sweep.
             if store.is_real() || !tracked.is_over(step.now, false) {
                 return tracked.advance(step, store);
             }
@@ -93,7 +94,7 @@ impl Operations {
         ends
     }
 
-    /// Remembers that an operation has not been idle until `now`.
+    /// Sets an operation's last activity to `now`.
     pub(super) fn touch(&mut self, name: OperationId, now: Cursor) {
         self.tracked
             .entry(name)
@@ -175,7 +176,7 @@ impl Tracked {
         let lookup = Lookup::new(&first);
         let call = if first.is(Kind::Command) {
             let call = first.name.as_deref().unwrap_or_default();
-            // The command of a Python protocol is one value, under a name that says nothing.
+            // The command of a Python protocol is one value, under a generic name.
             let call = text(&first, "command")
                 .map(|command| text(&first, "call").unwrap_or(command))
                 .unwrap_or_else(|| format!("{call} {}", line_except(&first, &["ask"])));
@@ -234,7 +235,7 @@ impl Tracked {
         self.is_done && !has_aim
     }
 
-    /// Returns the result if `last` remains its last record.
+    /// Returns the result that the operation has if `last` is its final record.
     fn result(&self, last: &dyn Look) -> Option<String> {
         if last.which() == Some(Kind::Event) {
             Some(text(last, "result").unwrap_or_default())

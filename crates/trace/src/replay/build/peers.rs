@@ -35,7 +35,8 @@ pub(super) struct Peers {
     ids: BTreeSet<u32>,
     /// Every number below it is in `ids`, which saves two searches for most records.
     dense: u32,
-    /// The keys that records state: those of real peers, and those that Sybils chose.
+    /// The DHT keys that are given in records, not derived from the seed: those of real peers, and
+    /// those that Sybils chose.
     keys: BTreeMap<Peer, Key>,
     identities: Identities,
     /// The peer of the first record.
@@ -170,7 +171,8 @@ impl Peers {
         replay.peers = placed.collect();
     }
 
-    /// Peers whose keys are unknown are spread by the golden ratio, so that none ever has to move.
+    /// Places a peer on the ring by its key. Peers whose keys are unknown are spread by the golden
+    /// ratio, so that none ever has to move.
     fn on_ring(&self, id: u32) -> tables::Peer {
         let spread = || (f64::from(id) * 0.618_033_988_749_895).fract();
         let key = self.key(Peer(id)).map(position);

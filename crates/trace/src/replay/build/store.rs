@@ -28,7 +28,7 @@ pub(super) fn seconds(duration: Duration) -> f64 {
 }
 
 impl ReplayError {
-    /// Returns the refusal of a replay of `count` messages, if they are too many.
+    /// Returns the error for a replay of `count` messages, if that exceeds the limit.
     #[doc(hidden)]
     #[must_use]
     pub fn of_messages(count: u64) -> Option<Self> {
@@ -186,7 +186,8 @@ impl Store {
         }
     }
 
-    /// Keeps rows that begin before the window and reach it, without moving them.
+    /// Prepends state rows that begin before the window and overlap it. Their vector is reused, to
+    /// avoid copying them.
     pub(super) fn prepend_states(&mut self, mut rows: Vec<Row<State>>) {
         let excess = rows.split_off(rows.len().min(MAX_ROWS));
         let later = std::mem::replace(&mut self.replay.states, rows);
@@ -196,7 +197,7 @@ impl Store {
             .for_each(|row| self.keep(row));
     }
 
-    /// Takes the final version of a row.
+    /// Writes the final version of a row to the live stream, or stores it for the replay.
     pub(super) fn put<T: Table>(&mut self, row: Row<T>) {
         self.show(&row);
         self.keep(row);

@@ -44,7 +44,7 @@ impl Timers {
         self.instants.push_back(now);
     }
 
-    /// Takes inputs that precede all others, and returns whether no more can be remembered.
+    /// Prepends earlier inputs, restored from the index. Returns whether the buffer is full.
     pub(super) fn prepend(&mut self, inputs: Vec<Cursor>) -> bool {
         self.instants.reserve_exact(INSTANTS - self.instants.len());
         for input in inputs.into_iter().rev() {

@@ -97,7 +97,8 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
 /// Returns the main picture, followed by the others that have drawings.
 fn pictures(replay: &Replay) -> Vec<Picture> {
     use Picture::{Graph, Lanes, Network, Plot, SpaceTime};
-    // Of many lookups, the network shows the one that is running.
+    // The suggested picture is used only for a single operation. With several lookups, the network
+    // picture shows whichever is running.
     let suggestion = replay.suggestion().filter(|_| replay.operations.len() == 1);
     let main = suggestion.map_or(replay.picture(), |it| it.picture);
     let is_declared = |it: &Picture| replay.drawings.iter().any(|row| row.value.picture() == *it);

@@ -305,7 +305,8 @@ impl<'a> Graph<'a> {
                 (column - layer().count() as f64 / 2.0, *depth as f64),
             );
         }
-        // Only trees are untangled: where paths do not branch, their crossings show a permutation.
+        // Reorder nodes to avoid edge crossings only if the graph branches. Between disjoint paths,
+        // crossings are meaningful: they show a permutation.
         if self.branches() {
             let mut leaves = 0.0;
             for root in self.nodes.keys().filter(|node| depths[*node] == 0) {

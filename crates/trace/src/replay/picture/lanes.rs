@@ -18,7 +18,8 @@ const MAX_BARS: usize = 40;
 const LEFT: f64 = 70.0;
 const LENGTH: f64 = WIDTH - LEFT - 40.0;
 
-/// A moment as a key: the bits of a time that is not negative sort as the time does.
+/// A cursor as a sortable key: the bits of its time, and its record number. The bits of a
+/// non-negative `f64` sort in numeric order.
 type Moment = (u64, u64);
 
 /// The end of a bar that is open at the cursor.

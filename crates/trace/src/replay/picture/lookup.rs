@@ -62,7 +62,7 @@ impl<'a> Lookup<'a> {
         }
     }
 
-    /// Marks the shortlist, the closest peer of each hop, the peer that asks, and the target.
+    /// Marks the shortlist, the closest peer of each hop, the initiator, and the target.
     pub(super) fn draw_marks(&self, scene: &Scene<'_>, svg: &mut Svg) {
         let radius = scene.radius.max(4.0);
         for (peer, colour) in self.shortlist().filter(|_| scene.radius < 12.0) {
@@ -92,8 +92,8 @@ impl<'a> Lookup<'a> {
         svg.text((place.0.max(42.0), place.1.max(54.0)), &asker, font);
     }
 
-    /// Later hops land next to each other on the ring, so the path is drawn inside it, and each hop
-    /// a step nearer to its edge.
+    /// Draws the lookup's path. The peers of later hops are adjacent on the ring, so the path is
+    /// drawn inside the ring, each hop at a larger radius than the previous one.
     fn draw_path(&self, scene: &Scene<'_>, origin: Point, svg: &mut Svg) {
         let mut hops = self.hops();
         hops.dedup_by_key(|(_, (_, closest))| *closest);

@@ -294,7 +294,8 @@ fn draw_message(
     svg.circle(at, if is_busy { 2.5 } else { 6.0 }, colour, Pen::NONE);
 }
 
-/// A peer that is down is hollow, a paused one is in a square, and a Byzantine one in a diamond.
+/// Draws a peer. One that is down is hollow, a paused one is in a square, and a Byzantine one in a
+/// diamond.
 fn disc(scene: &Scene<'_>, view: &PeerView<'_>, svg: &mut Svg) {
     let (x, y) = view.at;
     let radius = scene.radius;
@@ -383,7 +384,8 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
         match scene.radius {
             _ if text.is_empty() => {}
             12.0.. => svg.text((x, y + 10.0), &text, font),
-            // Peers with close keys take turns outside and inside the ring.
+            // The labels of peers with close keys alternate between the outside and the inside of
+            // the ring.
             radius => {
                 let places = [-radius - 14.0, radius + 14.0, -radius - 28.0, radius + 28.0];
                 let places = places.map(|inward| towards(view.at, scene.centre, inward));
@@ -425,7 +427,7 @@ fn label_disc(view: &PeerView<'_>, radius: f64, svg: &mut Svg) {
         .colour(colour)
         .middle()
         .within(2.0 * radius - 4.0);
-    // A value that is cut short says nothing, and the panel has it in full.
+    // Omit values that would be truncated. The panel shows them in full.
     let lines = view
         .role()
         .map(str::to_owned)

@@ -18,7 +18,7 @@ const MAX_GROUPS: usize = 8;
 const MAX_MARKS: usize = 200;
 const TEXT: Font = Font::new(12.0);
 
-/// A label that waits for the peers to be drawn: the arguments of [`Svg::label_near`].
+/// A label that is deferred until the peers are drawn: the arguments of [`Svg::label_near`].
 pub(super) type Label = (String, (Point, f64), Point, Font);
 
 pub(super) fn groups(
@@ -38,7 +38,7 @@ pub(super) fn groups(
             .iter()
             .filter_map(|peer| scene.place(*peer))
             .collect();
-        // Groups that share a peer pass it at different distances.
+        // Groups that share a peer get different paddings, so that their outlines do not coincide.
         let earlier = groups
             .values()
             .take(index)

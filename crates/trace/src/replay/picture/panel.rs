@@ -156,7 +156,7 @@ fn faults(scene: &Scene<'_>, panel: &mut Panel<'_>) {
 fn decisions(scene: &Scene<'_>, panel: &mut Panel<'_>) {
     let mut notes = latest_notes(scene);
     if scene.replay.picture() == Picture::SpaceTime {
-        // The margin of the diagram has the others.
+        // All other notes already appear in the margin of the space-time diagram.
         notes.retain(|note| note.kind == NoteKind::Violation);
     }
     if !notes.is_empty() {
@@ -242,7 +242,8 @@ fn messages(scene: &Scene<'_>, panel: &mut Panel<'_>) {
     }
 }
 
-/// Returns whether the frame is meant to be read alone, so that long texts are worth their room.
+/// Returns whether the replay has drawings or captions. Its frames are then meant to stand alone,
+/// so long texts are wrapped instead of truncated.
 fn is_presented(scene: &Scene<'_>) -> bool {
     !(scene.replay.drawings.is_empty() && scene.replay.captions.is_empty())
 }

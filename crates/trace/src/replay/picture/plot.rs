@@ -49,7 +49,7 @@ pub(super) fn draw(scene: &Scene<'_>, is_main: bool, svg: &mut Svg) -> f64 {
     })
 }
 
-/// Returns the corners of the sum of `rows`, as times and values.
+/// Returns the vertices of the sum of `rows`, as times and values.
 fn curve(scene: &Scene<'_>, rows: &[&Row<Drawing>]) -> Vec<Point> {
     let mut changes = Vec::new();
     for row in rows {
@@ -94,7 +94,7 @@ fn curve(scene: &Scene<'_>, rows: &[&Row<Drawing>]) -> Vec<Point> {
     points
 }
 
-/// Returns the steps that each threshold of a plot has taken.
+/// Returns each threshold of a plot as a step function: its name and its (time, value) vertices.
 fn thresholds<'a>(scene: &Scene<'a>, plot: &str) -> Vec<(&'a str, Vec<Point>)> {
     let mut lines = BTreeMap::<&str, Vec<Point>>::new();
     for row in &scene.replay.drawings {

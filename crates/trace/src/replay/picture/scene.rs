@@ -28,8 +28,8 @@ pub(super) const BUSY: usize = 40;
 /// The maximum number of peers that are drawn as discs rather than dots.
 pub(super) const FEW: usize = 64;
 
-/// Lists of peers that are not links of the overlay, or only follow the ring and would hide Chord's
-/// fingers.
+/// The state fields whose peers are not drawn as links: they are not overlay links, or only follow
+/// the ring and would hide Chord's fingers.
 const NO_LINKS: [&str; 5] = [
     "shortlist",
     "suspected",
@@ -68,7 +68,7 @@ pub(super) struct PeerView<'a> {
     role: Option<&'a str>,
     /// The kinds of its faults that show on the peer: `unstarted`, `down`, `paused`, `byzantine`.
     faults: Vec<&'a str>,
-    /// Whether the peer has not arrived yet, or has departed.
+    /// Whether the peer has not started yet, or has departed.
     pub(super) is_absent_as_planned: bool,
 }
 
@@ -193,7 +193,8 @@ impl<'a> PeerView<'a> {
     }
 }
 
-/// A loss is often recorded at the instant of sending, so it stays visible for a typical latency.
+/// Returns the recently dropped messages. A loss is often recorded at the instant of sending, so it
+/// stays visible for a typical latency.
 fn just_lost(replay: &Replay, cursor: Cursor) -> impl Iterator<Item = &Row<Message>> {
     let since = cursor.time - replay.typical_latency();
     replay.messages.iter().filter(move |row| {

@@ -374,7 +374,7 @@ fn listed(points: &[Point]) -> String {
 }
 
 fn escaped(text: &str, max: usize) -> String {
-    // Escapes take room too, and so does the "…" of a text that is cut short.
+    // Escaped control characters and the "…" of a truncated text count towards `max`.
     let text = one_line(text).to_string();
     let is_long = text.chars().nth(max).is_some();
     escape::markup(&clipped(&text, max.saturating_sub(is_long.into()).max(1)))

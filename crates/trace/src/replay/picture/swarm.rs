@@ -17,9 +17,9 @@ use crate::replay::tables::{LinkKind, State, StateValue};
 const MAX_ROWS: usize = 2000;
 const MAX_HEIGHT: f64 = 600.0;
 const MAX_ROW_HEIGHT: f64 = 30.0;
-/// The room for the names of peers.
+/// The width of the column of peer names.
 const INDENT: f64 = 46.0;
-/// The room for the mark of a peer that is receiving.
+/// The width reserved for the mark of a peer that is receiving.
 const MARK: f64 = 8.0;
 /// The least width of a cell. A row with more cells shows evenly spaced ones.
 const NARROWEST: f64 = 1.5;

@@ -265,7 +265,7 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    /// Adds a row for each sending; a broadcast is one.
+    /// Adds a row for each sent message. The messages of a broadcast share one row.
     fn add_sendings(&mut self, replay: &Replay, palette: &Palette<'_>) {
         let mut originals = self.messages.clone();
         originals.retain(|message| !message.duplicate);
@@ -365,7 +365,8 @@ pub(super) fn recent(replay: &Replay, cursor: Cursor, max: usize) -> Replay {
     }
 }
 
-/// Returns the rows that reach the time `start`, as they are known at `cursor`.
+/// Returns the rows that overlap the time from `start` to `cursor`. Those still active at `cursor`
+/// are returned as open.
 fn during<T: Clone>(rows: &[Row<T>], start: f64, cursor: Cursor) -> Vec<Row<T>> {
     let rows = begun(rows, cursor)
         .iter()

@@ -25,7 +25,7 @@ pub(super) fn specification(replay: &Replay) -> String {
         faults(replay),
         notes(replay),
     ];
-    // The animation ends where the first table does.
+    // The animation ends at the earliest time at which a table is truncated.
     let cuts = tables
         .iter()
         .filter_map(|rows| rows.get(MAX_ROWS)?["start"].as_f64());
@@ -57,7 +57,8 @@ pub(super) fn specification(replay: &Replay) -> String {
     html::escape_for_script(&spec.to_string()) + "\n"
 }
 
-/// Collects one row more than fits, each with its interval.
+/// Collects rows with their start and end times. One row beyond `MAX_ROWS` is included, so that the
+/// caller can tell where the table is truncated.
 fn table<'a, T: 'a>(rows: impl Iterator<Item = (&'a Row<T>, Value)>) -> Vec<Value> {
     let rows = rows.take(MAX_ROWS + 1).map(|(row, mut value)| {
         (value["start"], value["end"]) = (row.start.into(), row.end.into());
@@ -105,7 +106,7 @@ fn faults(replay: &Replay) -> Vec<Value> {
     }))
 }
 
-/// Each decision, fault and violation lasts until the next.
+/// Returns the decisions, faults and violations as captions, each shown until the next.
 fn notes(replay: &Replay) -> Vec<Value> {
     use crate::replay::tables::NoteKind::{Decision, Fault, Violation};
     let notes = replay

@@ -50,7 +50,7 @@ impl Replay {
         lookups
     }
 
-    /// Returns the running lookup that has come farthest, or the replay's only one.
+    /// Returns the running lookup with the most hops, or the replay's only one.
     pub(crate) fn lookup_at(&self, cursor: Cursor) -> Option<Lookup<'_>> {
         let past = begun(&self.progress, cursor);
         let is_only = |last: &&Row<Progress>| {
@@ -73,8 +73,8 @@ impl Replay {
         })
     }
 
-    /// Returns whether the replay lists all peers, and not only those that a node or a selection
-    /// has met.
+    /// Returns whether the replay lists all peers, and not only those that appear in a real node's
+    /// records or in a selection.
     pub(super) fn has_all_peers(&self) -> bool {
         let count = self.peers.last().map(|it| it.id as usize + 1);
         count == Some(self.peers.len()) && self.source == Source::Sim
@@ -141,6 +141,7 @@ impl<'a> Lookup<'a> {
     }
 }
 
+/// Converts a position on the ring, from 0 to 1, to the first 32 bits of a key.
 fn bits(turn: f64) -> u32 {
     (turn * 2_f64.powi(32)) as u32
 }

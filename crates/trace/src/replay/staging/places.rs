@@ -26,7 +26,7 @@ pub(crate) struct Place {
     pub(crate) peer: u32,
     pub(crate) x: f64,
     pub(crate) y: f64,
-    /// On a ring, its true turn and the one at which it is drawn.
+    /// On a ring, the peer's true angle and the angle at which it is drawn, in turns.
     pub(crate) turns: Option<(f64, f64)>,
 }
 
@@ -38,7 +38,7 @@ impl Replay {
             _ if self.draws(|it| matches!(it, Shape::RingPlace { .. })) => Layout::Ring,
             _ if self.draws(|it| matches!(it, Shape::Place { .. })) => Layout::Grid,
             _ if self.draws_keys() => Layout::Ring,
-            // On a ring, many peers leave no room to show how much each has.
+            // On a ring, the discs of a large swarm would be too small to show download progress.
             _ if self.peers.len() > FEW_PEERS && self.transfers().next().is_some() => Layout::Grid,
             layout => layout,
         }
@@ -80,9 +80,11 @@ impl Replay {
 struct Placer<'a> {
     peers: &'a [Peer],
     arrangement: Layout,
-    /// Whether the peers choose their places, and whether they are placed on a ring if they do not.
+    /// Whether drawings declare the peers' places.
     is_declared: bool,
+    /// Whether the peers are placed on a ring by key when no places are declared.
     has_keys: bool,
+    /// The minimum angle between two peers on a ring, in turns.
     gap: f64,
 }
 
@@ -204,16 +206,17 @@ pub(crate) fn drawn_turn(places: &[Place], turn: f64) -> f64 {
     }
 }
 
-/// Moves sorted `turns` until they are `gap` apart, or evenly spaced if that is too much.
+/// Moves sorted `turns` until they are `gap` apart, or evenly spaced if the ring is too small for
+/// that.
 ///
-/// With `index * gap` subtracted, the turns must not fall. The mean of their running maximum and
-/// their running minimum from the end is the closest such sequence.
+/// With `index * gap` subtracted, the turns must be non-decreasing. The mean of their running
+/// maximum and their running minimum from the end is the closest such sequence.
 fn spread(turns: &[f64], gap: f64) -> Vec<f64> {
     let count = turns.len();
     let gap = gap.min(1.0 / turns.len() as f64);
     let unrolled = |index: usize| turns[index % count] + (index / count) as f64;
     let width = |index: &usize| unrolled(index + 1) - unrolled(*index);
-    // The ring is cut open where it has the most room.
+    // The ring is cut open at its widest gap.
     let Some(last) = (0..count).max_by(|a, b| width(a).total_cmp(&width(b))) else {
         return Vec::new();
     };
@@ -225,7 +228,7 @@ fn spread(turns: &[f64], gap: f64) -> Vec<f64> {
         lows[count - 1 - index] = lows[count - 1 - index].min(lows[count - index]);
     }
     let level = |index: usize| highs[index].midpoint(lows[index]);
-    // The two ends keep the gap too.
+    // The first and the last angle must also be `gap` apart across the cut.
     let middle = level(0).midpoint(level(count - 1));
     let slack = (1.0 - count as f64 * gap).max(0.0) / 2.0;
     let mut drawn = vec![0.0; count];

@@ -66,7 +66,8 @@ impl Replay {
             lasting.unwrap_or((lookup.operation.start, lookup.operation.start))
         };
         Some(Suggestion {
-            // Messages are then well on their way, whether they go or return.
+            // At 30 % of the interval, messages are visibly in flight, whether it spans a one-way
+            // delay or a round trip.
             opening: (start + 0.3 * (end - start)).clamp(self.start, self.end),
             picture: operation.map_or(Picture::Network, |_| Picture::XorTree),
             operation,
@@ -85,7 +86,7 @@ impl Replay {
         table(rows)
     }
 
-    /// Joins the texts of one instant, and lets each last until the next.
+    /// Joins the texts of one instant into one caption, which is shown until the next.
     fn sentences(
         &self,
         operation: Option<&str>,
@@ -190,7 +191,8 @@ impl Replay {
         texts
     }
 
-    /// Counts the peers that lack blocks at the end, and returns when the last began its download.
+    /// If any peers still lack blocks at the end, returns the time at which the last of them began
+    /// its download, and a sentence that counts them.
     fn unfinished(&self) -> Option<(f64, String)> {
         let end = Cursor::new(self.end, None);
         let finally = self.states.iter().filter(|it| it.is_active(end));

@@ -2,8 +2,8 @@
 //! Mazières, 2002, figures 1 and 2).
 //!
 //! Only two paths are unfolded, so the tree of a million peers has about 40 rows. The subtrees that
-//! hang off the path to the asking peer are its buckets. Those that hang off the path to the key
-//! share one more bit with the key each.
+//! hang off the path to the lookup's initiator are its buckets. Those that hang off the path to the
+//! key share one more bit with the key each.
 //!
 //! ```text
 //!      ┌── 00…   [p3] ─╮
@@ -89,15 +89,15 @@ impl Replay {
     }
 }
 
-/// The tree of one lookup. Nothing in it moves.
+/// The tree of one lookup. Its layout is the same at every cursor.
 pub(crate) struct Tree<'a> {
     lookup: &'a Lookup<'a>,
     /// The start of the tree's first row, and the last time at which the tree changes.
     start: Cursor,
     end: f64,
-    /// The first 32 bits of the asking peer's key.
+    /// The first 32 bits of the initiator's key.
     owner: u32,
-    /// The buckets of the asking peer, over time.
+    /// The buckets of the initiator, over time.
     table: Vec<&'a Row<State>>,
     crashes: Vec<&'a Row<Fault>>,
     /// The keys and numbers of the peers, in order.
@@ -105,7 +105,8 @@ pub(crate) struct Tree<'a> {
     /// Whether the replay lists all peers of the network.
     is_complete: bool,
     leaves: Vec<Leaf>,
-    /// The ends of each branch, as depth in forks and row, and whether it leads to the key.
+    /// The ends of each branch, each as (number of forks from the root, row), and whether it leads
+    /// to the key.
     branches: Vec<([Point; 2], bool)>,
     points: BTreeMap<u32, Point>,
     /// The marks that never change.
@@ -178,7 +179,7 @@ impl<'a> Tree<'a> {
         let down = BTreeSet::from_iter(crashes.flat_map(|it| &it.peers));
         let mut states = BTreeMap::new();
         for step in self.lookup.steps.iter().filter(|it| it.begins() <= cursor) {
-            // A peer that leaves the shortlist unasked has no part in the lookup.
+            // A peer that leaves the shortlist without being queried plays no part in the lookup.
             states.retain(|_, state| *state != 'h');
             states.extend(step.shortlist.iter().zip(step.states.chars()));
         }
@@ -226,7 +227,7 @@ impl<'a> Tree<'a> {
         let count = self.peers[first..].partition_point(|it| shared(it.0, prefix) >= depth);
         let [has_owner, has_key] =
             [self.owner, self.lookup.target()].map(|it| shared(it, prefix) >= depth);
-        // The key of a join is that of its peer.
+        // A join looks up the initiator's own key, which must not be counted twice.
         let keys = count + usize::from(has_key && self.lookup.target() != self.owner);
         if keys == 0 {
             return None;
@@ -274,7 +275,8 @@ impl<'a> Tree<'a> {
         }
     }
 
-    /// Each row names the peers that matter most to the lookup, the closest first.
+    /// Lays out the leaves. Each row names the peers that matter most to the lookup, the closest
+    /// first.
     fn draw_leaves(&mut self) {
         let steps = &self.lookup.steps;
         let target = self.lookup.target();
@@ -332,7 +334,7 @@ impl<'a> Tree<'a> {
         })
     }
 
-    /// Returns the arrows from the asking peer to the closest peer that it knows after each hop,
+    /// Returns the arrows from the initiator to the closest peer that it knows after each hop,
     /// among those that have not failed by `cursor`.
     fn route(&self, cursor: Cursor, is_alive: impl Fn(&u32) -> bool) -> Vec<Mark> {
         let hops = self.lookup.hops(cursor);

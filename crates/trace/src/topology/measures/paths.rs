@@ -38,7 +38,7 @@ pub(in super::super) fn sampling_rank(peer: Peer) -> u64 {
 pub(super) struct Paths {
     /// The maximum number of sources.
     max_sources: usize,
-    /// The sources by rank, each with its bit index.
+    /// The sources, keyed by (sampling rank, node), each with its bit index.
     sources: BTreeMap<(u64, usize), usize>,
     /// All other nodes that are up.
     others: BTreeSet<(u64, usize)>,

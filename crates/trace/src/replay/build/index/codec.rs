@@ -1,4 +1,4 @@
-//! [`Codec`]: the encoding of an index. Numbers are LEB128, and a list follows its length.
+//! [`Codec`]: the encoding of an index. Numbers are LEB128, and a list is prefixed with its length.
 
 use peerglass_core::Peer;
 

@@ -145,7 +145,7 @@ impl Indexer {
         segment
     }
 
-    /// Returns `None` for a record that no simulation makes.
+    /// Indexes a record. Returns `None` if it is one that the simulator never produces.
     fn read(&mut self, record: &impl Shaped) -> Option<()> {
         let class = match self.classes.get(record.shape()) {
             Some(Some(class)) => *class,
@@ -331,7 +331,8 @@ fn variant(record: &impl Look, is_state: bool) -> u8 {
     1 << (2 * u8::from(is_state) + u8::from(record.cause().is_some()))
 }
 
-/// Returns whether a drawing of this field has no row, and stays in effect when the field is gone.
+/// Returns whether a drawing of this field has no row, and stays in effect after the field is
+/// removed.
 pub(super) fn is_drawing_setting(field: &str) -> bool {
     matches!(
         field.split_once(':'),

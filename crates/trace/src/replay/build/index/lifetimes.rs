@@ -76,7 +76,8 @@ impl Lifetimes {
         if Some(lifetime.steps.last) <= self.previous {
             (name, lifetime.steps).put(out.part(Part::Continued));
         }
-        // A builder may begin another row here.
+        // After an idle period a builder may have evicted the operation, and would then begin a new
+        // row at this step.
         lifetime.steps.needs_all_steps =
             lifetime.steps.needs_all_steps || lifetime.is_idle(time, seq);
         (lifetime.steps.last, lifetime.time) = (seq, time);
@@ -133,6 +134,8 @@ impl Lifetime {
         }
     }
 
+    /// Returns whether the operation's peer has gone down since its last step, or the operation is
+    /// closed and idle.
     #[inline]
     fn is_over(
         &self,

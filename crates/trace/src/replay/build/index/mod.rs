@@ -1,9 +1,9 @@
 //! The index of a simulated run, with which a replay or a topology starts in the middle of it.
 //!
 //! An [`Indexer`] sees every record as it is written, and cuts the run into [`Segment`]s. The end
-//! of a segment is a *keyframe*: there a reader can restore all that it would have kept of the
-//! earlier records. It does so by passing some of those records through the same code again, so one
-//! index serves every filter.
+//! of a segment is a *keyframe*: there a reader can restore the state that it would have built from
+//! the earlier records. It does so by passing some of those records through the same code again, so
+//! one index serves every filter.
 //!
 //! A *form* is the kind, protocol and name that many records share, and is stored once. An
 //! *instant* is a distinct timestamp. The *history* holds copies of the records with a lasting
@@ -20,11 +20,11 @@
 //! | the last notes | [`Part::Notes`], read backwards until enough are selected |
 //! | when timers were set | [`Part::Instants`] |
 //! | messages in flight, open operations | the run's records, as [`Part::Pending`] lists them |
-//! | operations that seemed over and take another step | the same, by [`Part::Continued`] |
+//! | operations that seemed finished but take another step | the same, by [`Part::Continued`] |
 //! | the original of a duplicate, the start of a transfer | an earlier keyframe |
 //!
 //! Whatever the [`Builder`](super::Builder) keeps of the records before its window must be in this
-//! table. `crates/runner/tests/index.rs` compares both ways of reading.
+//! table. `crates/runner/tests/index.rs` compares reading with and without the index.
 
 mod codec;
 mod entry;

@@ -90,8 +90,9 @@ fn in_parallel<A: Send, B>(first: impl Fn() -> A + Sync, second: impl FnOnce() -
     })
 }
 
-/// Brings an empty topology to the last keyframe up to `at`, except for its traffic, and returns it
-/// with the number of the next record. `None` if the index is of no use.
+/// Restores an empty topology to the last keyframe up to `at`, except for its traffic, and returns
+/// it with the number of the next record. `None` if the index is unreadable or has no such
+/// keyframe.
 pub fn topology(run: &dyn Indexed, at: Time, mut topology: Topology) -> Option<(Topology, u64)> {
     let mut index = Reader::new(run);
     let segments = index.count(|head| head.time <= at.as_nanos())?;
@@ -111,7 +112,7 @@ pub fn topology(run: &dyn Indexed, at: Time, mut topology: Topology) -> Option<(
             }
         }
     }
-    // Steps that change nothing still advance its clock.
+    // Steps that change nothing still advance the topology's clock.
     topology.add(&Row {
         time: Time::from_nanos(head.changed),
         ..Row::default()
@@ -169,7 +170,8 @@ impl<'a> Reader<'a> {
         self.heads.partition_point(|head| head.last < record)
     }
 
-    /// Returns how many segments may be skipped. For a window, it loads all that will be read.
+    /// Returns how many segments may be skipped. For a window, it also loads the heads of all
+    /// segments that will be read.
     fn plan(&mut self, selection: &Selection) -> Option<usize> {
         let end = selection.end.map_or(f64::INFINITY, seconds);
         if selection.operation.is_some() {

@@ -40,7 +40,7 @@ impl Reader<'_> {
         self.parts(complete.unwrap_or(0)..keyframe + 1, Part::States)
     }
 
-    /// Brings a new builder to the end of the segment `keyframe`, with these state records. The
+    /// Restores a new builder to the end of the segment `keyframe`, with these state records. The
     /// caller must add the rows of the peers' field values ([`value_rows`]) afterwards.
     pub(super) fn restore(
         &self,
@@ -195,7 +195,7 @@ pub(super) fn value_rows(
     wanted: impl Fn(Peer) -> bool,
 ) -> Option<Vec<Row<State>>> {
     let copies = decode(values).filter(|copy| wanted(copy.peer));
-    // With room for the rows of the window.
+    // Reserve capacity for the window's rows too, which are appended later.
     let mut rows = Vec::with_capacity(2 * copies.clone().count());
     for copy in copies {
         let entry = copy.entry(forms)?;
@@ -264,7 +264,7 @@ impl Builder {
         if (steps.first..=steps.last).contains(&seq) {
             self.advance(kind, record);
             if !steps.needs_all_steps {
-                // The steps in between were skipped: it was not idle.
+                // The intermediate steps were skipped, so the gap must not count as idle time.
                 self.operations.touch(name, self.now);
             }
             self.step(record, Some(name), self.wants(record, Some(name)));

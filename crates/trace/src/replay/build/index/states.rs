@@ -93,7 +93,8 @@ impl StateLog {
 /// The encoded records that are in effect at the end of a complete log, in order.
 #[derive(Default)]
 pub(super) struct InEffect<'a> {
-    /// The records that only begin a row of `states`, and are the only one of their field to do so.
+    /// The records of plain values whose field has no role or position record. Each just begins a
+    /// row of `states`, so they can be restored independently of `others`.
     pub(super) values: Vec<&'a [u8]>,
     pub(super) others: Vec<&'a [u8]>,
 }
@@ -123,8 +124,8 @@ pub(super) fn decode<'a>(copies: &[&'a [u8]]) -> impl Iterator<Item = StoredReco
         .filter_map(|mut copy| StoredRecord::take(&mut copy))
 }
 
-/// Returns the items of `log` that later ones do not replace. Unless it `is_complete`, a removal
-/// may apply to an earlier log, and stays.
+/// Returns the items of `log` that later ones do not replace. Unless the log `is_complete`,
+/// removals are kept as tombstones, because they may apply to an earlier log.
 fn compact(log: &[u8], is_complete: bool) -> Vec<Item<'_>> {
     let mut items: Vec<Item<'_>> = each(log).collect();
     let last = items.iter().map(|((field, _), _)| *field as usize).max();
