@@ -53,7 +53,7 @@ impl Declaration {
 /// Returns the values of `crate` and `protocol`.
 fn options(attributes: &[Attribute], mut root: Path) -> Result<(Path, Option<String>)> {
     let mut protocol = None;
-    for attribute in attributes.iter().filter(|it| is_ours(it)) {
+    for attribute in attributes.iter().filter(|it| is_message_attribute(it)) {
         attribute.parse_nested_meta(|option| {
             if option.path.is_ident("crate") {
                 root = option.value()?.parse::<LitStr>()?.parse()?;
@@ -129,11 +129,11 @@ fn variant(path: Path, ident: &Ident, fields: &Fields) -> Result<Variant> {
 
 fn refuse_options(attributes: &[Attribute]) -> Result<()> {
     let why = "variants and fields take no options: put `#[message(…)]` on the type";
-    let misplaced = attributes.iter().find(|it| is_ours(it));
+    let misplaced = attributes.iter().find(|it| is_message_attribute(it));
     misplaced.map_or(Ok(()), |attribute| Err(Error::new_spanned(attribute, why)))
 }
 
-fn is_ours(attribute: &Attribute) -> bool {
+fn is_message_attribute(attribute: &Attribute) -> bool {
     attribute.path().is_ident("message")
 }
 

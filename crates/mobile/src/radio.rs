@@ -88,7 +88,7 @@ struct State {
 #[derive(Debug)]
 struct Link {
     id: LinkId,
-    has_room: bool,
+    is_writable: bool,
     /// The task that waits for the link to become writable.
     writer: Option<Waker>,
 }
@@ -107,7 +107,7 @@ impl RadioEvents {
         let limit = usize::try_from(limit).unwrap_or(0).min(MAX_LIMIT);
         self.report(|state| {
             state.end(link);
-            let is_admitted = state.has_room();
+            let is_admitted = state.can_enqueue();
             if is_admitted {
                 state.begin(link, role, limit);
             }
@@ -132,7 +132,7 @@ impl RadioEvents {
     /// Reports that a link whose `write` returned false has room again.
     pub fn ready(&self, link: i64) {
         if let Some(link) = lock(&self.state).links.get_mut(&link) {
-            link.release();
+            link.set_writable();
         }
     }
 
@@ -181,7 +181,7 @@ impl RadioEvents {
 
     pub(crate) fn poll_ready(&self, id: LinkId, cx: &Context<'_>) -> Poll<()> {
         match lock(&self.state).find(id) {
-            Some((_, link)) if !link.has_room => {
+            Some((_, link)) if !link.is_writable => {
                 link.writer = Some(cx.waker().clone());
                 Poll::Pending
             }
@@ -195,7 +195,7 @@ impl RadioEvents {
     pub(crate) fn reserve(&self, id: LinkId) -> Option<i64> {
         let mut state = lock(&self.state);
         let (number, link) = state.find(id)?;
-        link.has_room = false;
+        link.is_writable = false;
         Some(number)
     }
 
@@ -216,12 +216,12 @@ impl RadioEvents {
 }
 
 impl State {
-    fn has_room(&self) -> bool {
+    fn can_enqueue(&self) -> bool {
         !self.is_stopped && self.queue.len() < MAX_QUEUED
     }
 
     fn push(&mut self, event: RadioEvent) {
-        if self.has_room() {
+        if self.can_enqueue() {
             self.queue.push_back(event);
         }
     }
@@ -237,7 +237,7 @@ impl State {
         self.push(RadioEvent::LinkUp { link, role, limit });
         let link = Link {
             id: link,
-            has_room: true,
+            is_writable: true,
             writer: None,
         };
         self.links.insert(number, link);
@@ -245,7 +245,7 @@ impl State {
 
     fn end(&mut self, number: i64) {
         if let Some(mut link) = self.links.remove(&number) {
-            link.release();
+            link.set_writable();
             // This event bypasses the queue limit: there is at most one `LinkDown` for each link
             // that was admitted.
             self.queue.push_back(RadioEvent::LinkDown(link.id));
@@ -260,8 +260,8 @@ impl State {
 }
 
 impl Link {
-    fn release(&mut self) {
-        self.has_room = true;
+    fn set_writable(&mut self) {
+        self.is_writable = true;
         if let Some(writer) = self.writer.take() {
             writer.wake();
         }

@@ -50,7 +50,7 @@ pub enum Focus {
 impl Focus {
     /// Returns whether a message between these peers is recorded at both ends, with its contents.
     #[inline]
-    fn follows(self, from: Peer, to: Peer) -> bool {
+    fn includes(self, from: Peer, to: Peer) -> bool {
         match self {
             Focus::All => true,
             Focus::Topology => false,
@@ -60,8 +60,8 @@ impl Focus {
 
     /// Returns whether a command or an event of `peer` is recorded.
     #[inline]
-    fn follows_local(self, peer: Peer, cause: Cause) -> bool {
-        self.follows(peer, peer) || (self != Focus::Topology && cause != Cause::NONE)
+    fn includes_local(self, peer: Peer, cause: Cause) -> bool {
+        self.includes(peer, peer) || (self != Focus::Topology && cause != Cause::NONE)
     }
 }
 
@@ -100,7 +100,7 @@ impl Words {
             .fold(described.name.to_owned(), |words, field| {
                 format!("{words} {}={}", field.name, field.value)
             });
-        self.keep(&mut described.fields);
+        self.recycle(&mut described.fields);
         words
     }
 
@@ -113,7 +113,7 @@ impl Words {
     /// Keeps the buffer of `fields` for reuse. Clearing it is deferred until that reuse, long after
     /// it was written.
     #[inline]
-    fn keep(&mut self, fields: &mut Fields) {
+    fn recycle(&mut self, fields: &mut Fields) {
         if self.spare.len() < MAX_SPARE {
             self.spare.push(core::mem::take(fields));
         }
@@ -290,7 +290,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         cause: Cause,
         timer: &impl Describe,
     ) -> Cause {
-        if !self.focus.follows(peer, peer) {
+        if !self.focus.includes(peer, peer) {
             return Cause::NONE;
         }
         self.note_traffic(time, peer, cause, |words| {
@@ -310,7 +310,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         local: &impl Describe,
     ) -> Cause {
         // The `mode` event is always recorded, because topology views take roles from it.
-        if !self.focus.follows_local(peer, cause) && local.name() != "mode" {
+        if !self.focus.includes_local(peer, cause) && local.name() != "mode" {
             return Cause::NONE;
         }
         self.note(time, peer, cause, |words| kind(words.describe(local)))
@@ -362,13 +362,13 @@ impl<R: Recorder + ?Sized> Journal<R> {
         if !capture.messages() {
             return cause;
         }
-        let is_followed = self.focus.follows(packet.from, packet.to);
-        if !is_followed && self.focus != Focus::Topology {
+        let is_included = self.focus.includes(packet.from, packet.to);
+        if !is_included && self.focus != Focus::Topology {
             return Cause::NONE;
         }
         if let What::Sent { to, message, bytes } = &mut self.sent.what {
             (*to, *bytes) = (packet.to, packet.bytes);
-            if is_followed {
+            if is_included {
                 message.protocol = packet.message.protocol();
                 message.name = packet.message.name();
                 message.fields.clear();
@@ -382,7 +382,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
             }
         }
         self.sent
-            .stamp(&mut self.next, packet.time, packet.from, cause);
+            .set_header(&mut self.next, packet.time, packet.from, cause);
         self.recorder.record(&self.sent);
         Cause(self.next)
     }
@@ -395,7 +395,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         if !self.words.capture.messages() {
             return cause;
         }
-        if !self.focus.follows(packet.from, packet.to) {
+        if !self.focus.includes(packet.from, packet.to) {
             return Cause::NONE;
         }
         if let What::Received {
@@ -408,7 +408,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
             (message.protocol, message.name) = (packet.message.protocol(), packet.message.name());
         }
         self.received
-            .stamp(&mut self.next, packet.time, packet.to, cause);
+            .set_header(&mut self.next, packet.time, packet.to, cause);
         self.recorder.record(&self.received);
         Cause(self.next)
     }
@@ -421,7 +421,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         {
             *operation = reported.operation;
             core::mem::swap(step, &mut reported.step);
-            self.step.stamp(&mut self.next, time, peer, cause);
+            self.step.set_header(&mut self.next, time, peer, cause);
             self.recorder.record(&self.step);
         }
         reported.step.fields.clear();
@@ -439,7 +439,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         };
         self.recorder.record(&record);
         if let Some(fields) = record.what.fields_mut() {
-            self.words.keep(fields);
+            self.words.recycle(fields);
         }
         self.next += 1;
         Cause(self.next)
@@ -454,7 +454,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
 impl Record {
     /// Sets everything but `what`, and advances the number `next`.
     #[inline]
-    fn stamp(&mut self, next: &mut u64, time: Time, peer: Peer, cause: Cause) {
+    fn set_header(&mut self, next: &mut u64, time: Time, peer: Peer, cause: Cause) {
         (self.seq, self.time, self.peer, self.cause) = (*next, time, peer, cause.record());
         *next += 1;
     }

@@ -17,9 +17,9 @@ use peerglass_core::Value;
 use crate::Row;
 
 /// The maximum number of list elements or bytes shown.
-const SHOWN: usize = 24;
+const MAX_ELEMENTS: usize = 24;
 /// The maximum number of characters shown of a string.
-const TEXT: usize = 80;
+const MAX_CHARS: usize = 80;
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -96,7 +96,7 @@ fn put_fields(
         .filter(|(name, _)| !except.contains(&name.as_str()))
     {
         write!(f, " {}=", Shortened(name))?;
-        short(f, value)?;
+        put_abbreviated(f, value)?;
     }
     Ok(())
 }
@@ -107,14 +107,14 @@ pub struct Shortened<'a>(pub &'a str);
 
 impl fmt::Display for Shortened<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for c in self.0.chars().take(TEXT) {
+        for c in self.0.chars().take(MAX_CHARS) {
             if c.is_control() || is_invisible(c) {
                 write!(f, "{}", c.escape_default())
             } else {
                 write!(f, "{c}")
             }?;
         }
-        if self.0.chars().nth(TEXT).is_some() {
+        if self.0.chars().nth(MAX_CHARS).is_some() {
             f.write_str("…")
         } else {
             Ok(())
@@ -127,13 +127,13 @@ fn is_invisible(c: char) -> bool {
     matches!(c, '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
 }
 
-fn short(f: &mut fmt::Formatter<'_>, value: &Value) -> fmt::Result {
+fn put_abbreviated(f: &mut fmt::Formatter<'_>, value: &Value) -> fmt::Result {
     match value {
         Value::Key(key) => write!(f, "{:.8}…", key.to_string()),
         Value::Text(text) => write!(f, "{}", Shortened(text)),
         Value::Bytes(bytes) => {
-            HEXLOWER.encode_write(&bytes[..bytes.len().min(SHOWN)], f)?;
-            if bytes.len() > SHOWN {
+            HEXLOWER.encode_write(&bytes[..bytes.len().min(MAX_ELEMENTS)], f)?;
+            if bytes.len() > MAX_ELEMENTS {
                 write!(f, "… ({} bytes)", bytes.len())
             } else {
                 Ok(())
@@ -141,11 +141,11 @@ fn short(f: &mut fmt::Formatter<'_>, value: &Value) -> fmt::Result {
         }
         Value::List(list) => {
             f.write_str("[")?;
-            for (i, value) in list.iter().take(SHOWN).enumerate() {
+            for (i, value) in list.iter().take(MAX_ELEMENTS).enumerate() {
                 f.write_str(if i > 0 { " " } else { "" })?;
-                short(f, value)?;
+                put_abbreviated(f, value)?;
             }
-            if list.len() > SHOWN {
+            if list.len() > MAX_ELEMENTS {
                 write!(f, " … {} in all]", list.len())
             } else {
                 f.write_str("]")

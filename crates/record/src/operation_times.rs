@@ -38,7 +38,7 @@ impl OperationTimes {
         let entries = self.entries.get(peer.index())?.iter();
         let matching = entries.filter(|entry| entry.operation.to_string() == name);
         let periods = matching.map(|entry| (entry.first, entry.last));
-        let (first, last) = periods.reduce(|all, next| (all.0, all.1.max(next.1)))?;
+        let (first, last) = periods.reduce(|(first, last), (_, end)| (first, last.max(end)))?;
         Some(first..=if self.has_overflowed { Time::MAX } else { last })
     }
 

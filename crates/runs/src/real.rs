@@ -66,7 +66,7 @@ pub fn run_real(
     let expected = scenario.expect.clone();
     let file = one_line(scenario.origin.file.display()).to_string();
     let peers = scenario.peers;
-    let measured = Time::ZERO + scenario.phases.initialisation.0;
+    let measurement_start = Time::ZERO + scenario.phases.initialisation.0;
     let setting_up = || format!("have real peers carry out {file}");
     if peers > MOST {
         let why = format!(
@@ -89,7 +89,7 @@ pub fn run_real(
     let (began, summary) = runtime
         .block_on(async {
             let mut cluster = Cluster::start(live, home.path(), peers, out.is_some()).await?;
-            let began = cluster.run(measured, end, &mut progress).await?;
+            let began = cluster.run(measurement_start, end, &mut progress).await?;
             Ok::<_, BoxedError>((began, cluster.stop(end).await?))
         })
         .doing(setting_up)?;
@@ -165,11 +165,11 @@ impl Cluster {
         Ok(Self { live, members })
     }
 
-    /// Performs each scheduled action at its time. Measurement begins at `measured`. Returns the
-    /// start time on the nodes' clock.
+    /// Performs each scheduled action at its time. Measurement begins at `measurement_start`.
+    /// Returns the start time on the nodes' clock.
     async fn run(
         &mut self,
-        measured: Time,
+        measurement_start: Time,
         end: Time,
         progress: &mut impl FnMut(Time),
     ) -> Result<Time, BoxedError> {
@@ -178,11 +178,11 @@ impl Cluster {
         self.live.begin(clock_start);
         let deeds = self.live.deeds().into_iter();
         let mut due = deeds.take_while(|(at, ..)| *at <= end).peekable();
-        while let Some((at, peer, action)) = due.next_if(|(at, ..)| *at < measured) {
+        while let Some((at, peer, action)) = due.next_if(|(at, ..)| *at < measurement_start) {
             wait(began, at, progress).await;
             self.apply(peer, action).await?;
         }
-        wait(began, measured, progress).await;
+        wait(began, measurement_start, progress).await;
         let totals = totals_of(&self.members).await?;
         self.live.begin_measuring(totals);
         for (at, peer, action) in due {

@@ -24,10 +24,10 @@ use crate::replay::tables::{COUNTEREXAMPLE, LAW_BROKEN};
 use crate::{Kind, Ranges, Row};
 
 /// The maximum number of list items that a sentence names.
-const LISTED: usize = 6;
+const MAX_LISTED: usize = 6;
 
 /// The maximum number of characters of a violation, which is longer than other sentences.
-const VIOLATION: usize = 600;
+const MAX_VIOLATION: usize = 600;
 
 /// The maximum number of characters of a step's `says` or `why`.
 const MAX_REASON: usize = 200;
@@ -175,7 +175,7 @@ fn fault(row: &Row) -> String {
     let name = row.name.as_deref().unwrap_or_default();
     let detail = row.why.as_deref().unwrap_or_default();
     if matches!(name, LAW_BROKEN | COUNTEREXAMPLE) {
-        return clipped(detail, VIOLATION);
+        return clipped(detail, MAX_VIOLATION);
     }
     if name == crate::partial::PARTIAL {
         return format!("the recording is limited to {}", Shortened(detail));
@@ -198,7 +198,7 @@ fn fault(row: &Row) -> String {
 /// Rewrites the simulator's description of a fault of `peer`, if there is a better one.
 fn peer_fault(peer: Peer, detail: &str) -> Option<String> {
     Some(match PeerText::parse(detail)? {
-        PeerText::Paused(lasting) => format!("{peer} is paused for {lasting:?}"),
+        PeerText::Paused(duration) => format!("{peer} is paused for {duration:?}"),
         PeerText::Clock { skew, drift } => {
             let seconds = skew as f64 / 1e9;
             format!("{peer}'s clock jumps by {seconds} s and drifts by {drift} ppm")
@@ -232,7 +232,7 @@ fn call(row: &Row, except: &[&str]) -> String {
     let fields = row.fields.iter();
     let fields: Vec<String> = fields
         .filter(|(name, _)| !except.contains(&name.as_str()))
-        .take(LISTED)
+        .take(MAX_LISTED)
         .map(|(name, value)| format!("{}={}", Shortened(name), short(value)))
         .collect();
     if fields.is_empty() {
@@ -251,8 +251,8 @@ fn short(value: &Value) -> String {
                 .map_or_else(|| hex.clone(), |head| format!("{head}…"))
         }
         Value::List(items) => {
-            let shown: Vec<String> = items.iter().take(LISTED).map(short).collect();
-            let more = if items.len() > LISTED { " …" } else { "" };
+            let shown: Vec<String> = items.iter().take(MAX_LISTED).map(short).collect();
+            let more = if items.len() > MAX_LISTED { " …" } else { "" };
             Shortened(&format!("[{}{more}]", shown.join(" "))).to_string()
         }
         _ => Shortened(&value.to_string()).to_string(),
@@ -261,9 +261,13 @@ fn short(value: &Value) -> String {
 
 /// Formats a list as "p1", "p1 and p2", "p1, p2 and p3", or the first few items "and 14 more".
 fn enumeration(items: &[&Value]) -> String {
-    let mut words: Vec<String> = items.iter().take(LISTED).map(|item| short(item)).collect();
-    if items.len() > LISTED {
-        words.push(format!("{} more", items.len() - LISTED));
+    let mut words: Vec<String> = items
+        .iter()
+        .take(MAX_LISTED)
+        .map(|item| short(item))
+        .collect();
+    if items.len() > MAX_LISTED {
+        words.push(format!("{} more", items.len() - MAX_LISTED));
     }
     joined(&words)
 }

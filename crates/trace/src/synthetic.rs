@@ -80,7 +80,7 @@ impl SyntheticRun {
         why: &str,
     ) -> u64 {
         let seq = self.message("dropped", ms, Some(cause), (from, to), name);
-        self.rows.last_mut().expect("just told").why = Some(why.to_owned());
+        self.rows.last_mut().expect("a record was just added").why = Some(why.to_owned());
         seq
     }
 
@@ -93,7 +93,7 @@ impl SyntheticRun {
         name: &str,
     ) -> u64 {
         let seq = self.note(kind, ms, cause, (peer, Some(other)), Some(name));
-        self.rows.last_mut().expect("just told").bytes =
+        self.rows.last_mut().expect("a record was just added").bytes =
             Some(self.sizes.get(name).copied().unwrap_or(70));
         seq
     }
@@ -102,7 +102,7 @@ impl SyntheticRun {
     pub(crate) fn with(&mut self, name: &str, value: impl Into<Value>) -> &mut Self {
         self.rows
             .last_mut()
-            .expect("something was told")
+            .expect("the run has a record")
             .fields
             .push((name.to_owned(), value.into()));
         self

@@ -175,11 +175,11 @@ impl Walk {
     }
 
     fn keep(&mut self, moment: Moment) -> bool {
-        let room = self.moments.len() < MAX_MOMENTS;
-        if room {
+        let has_capacity = self.moments.len() < MAX_MOMENTS;
+        if has_capacity {
             self.moments.push(moment);
         }
-        room
+        has_capacity
     }
 
     fn step(&mut self, row: &Row) -> bool {
@@ -284,9 +284,13 @@ impl Walk {
         let Some(kind) = self.matchers.get(&previous).map(|it| it.request_type) else {
             return false;
         };
-        let is_here = |at: usize| matches!(&self.moments[at], Moment::Request { sent: request, .. } if request.other == Some(sent.peer));
+        let is_to_responder = |at: usize| match &self.moments[at] {
+            Moment::Request { sent: request, .. } => request.other == Some(sent.peer),
+            Moment::Step(_) => false,
+        };
         let mut matchers = self.matchers.iter_mut();
-        let next = matchers.find(|(at, it)| is_here(**at) && it.is_answered_next(kind, sent));
+        let next =
+            matchers.find(|(at, it)| is_to_responder(**at) && it.is_answered_next(kind, sent));
         let at = next.map_or(previous, |(at, matcher)| {
             matcher.answer(sent);
             *at

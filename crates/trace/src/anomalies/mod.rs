@@ -137,7 +137,7 @@ impl Anomalies {
     pub fn add(&mut self, row: &Row) {
         self.is_partial |= crate::partial::selection(row).is_some();
         self.check_numbers(row);
-        self.forget(row.time);
+        self.evict_expired(row.time);
         match (row.which(), row.other) {
             (Some(RecordKind::Sent), Some(to)) => {
                 let message = SentMessage {
@@ -308,7 +308,7 @@ impl Anomalies {
     }
 
     /// Evicts the sent messages that are older than the horizon.
-    fn forget(&mut self, now: Time) {
+    fn evict_expired(&mut self, now: Time) {
         while let Some((seq, message)) = self.messages.forget_older(now, self.horizon) {
             let when = format!("after {} s", self.horizon.as_secs_f64());
             self.report_evicted(seq, &message, &when);
@@ -360,12 +360,12 @@ impl Anomalies {
             );
         }
         if let Some(answer) = &exchange.answer
-            && let Some(of) = self.of_type(exchange, &answer.name)
+            && let Some(of) = self.stats_for_type(exchange, &answer.name)
         {
             of.is_answer = true;
         }
         let source = self.source;
-        let Some(requests) = self.of_type(exchange, &exchange.question) else {
+        let Some(requests) = self.stats_for_type(exchange, &exchange.question) else {
             return;
         };
         let name = named(Some(&exchange.question));
@@ -400,7 +400,7 @@ impl Anomalies {
 
 impl Anomalies {
     /// Returns the entry of a message type, or `None` if there are too many types to add it.
-    fn of_type(&mut self, exchange: &Exchange, name: &str) -> Option<&mut RequestStats> {
+    fn stats_for_type(&mut self, exchange: &Exchange, name: &str) -> Option<&mut RequestStats> {
         let key = exchange
             .protocol
             .as_deref()
@@ -408,8 +408,8 @@ impl Anomalies {
             .chain([name])
             .collect::<Vec<_>>()
             .join(" ");
-        let has_room = self.requests.len() < MAX_GROUPS || self.requests.contains_key(&key);
-        has_room.then(|| self.requests.entry(key).or_default())
+        let can_track = self.requests.len() < MAX_GROUPS || self.requests.contains_key(&key);
+        can_track.then(|| self.requests.entry(key).or_default())
     }
 }
 

@@ -123,10 +123,10 @@ impl Latencies {
     /// Returns each bucket's largest duration, in ns, and the fraction of samples that do not
     /// exceed it.
     pub(crate) fn shares(&self) -> impl Iterator<Item = (u64, f64)> {
-        let mut until = 0;
+        let mut cumulative = 0;
         self.buckets.iter().map(move |(bucket, count)| {
-            until += count;
-            (upper_bound(*bucket), until as f64 / self.total as f64)
+            cumulative += count;
+            (upper_bound(*bucket), cumulative as f64 / self.total as f64)
         })
     }
 }

@@ -103,11 +103,11 @@ impl Timeline {
         self.bytes.extend_from_slice(b"},\"traceEvents\":[");
     }
 
-    /// Writes out the buffered events once they take at least `least` bytes. Perfetto finds the end
+    /// Writes out the buffered events once they take at least `min_bytes`. Perfetto finds the end
     /// of an event by scanning for quotes, and mistakes a quote after `\\` for an escaped one, so
     /// backslashes are written as Unicode escapes.
-    fn spill(&mut self, least: usize, out: &mut dyn Write) -> Result<(), ExportError> {
-        if self.bytes.len() < least {
+    fn spill(&mut self, min_bytes: usize, out: &mut dyn Write) -> Result<(), ExportError> {
+        if self.bytes.len() < min_bytes {
             return Ok(());
         }
         let mut escaped = Vec::with_capacity(self.bytes.len());
@@ -158,7 +158,7 @@ impl Timeline {
     }
 
     /// Ends an event, with these arguments.
-    fn close(&mut self, row: &Row, more: &[(&str, String)]) {
+    fn close(&mut self, row: &Row, extra_args: &[(&str, String)]) {
         let out = &mut self.bytes;
         out.extend_from_slice(b",\"args\":{\"seq\":");
         put_id(out, row.seq);
@@ -172,7 +172,7 @@ impl Timeline {
         }
         let peer = row.other.map(|other| ("other", other.to_string()));
         let why = row.why.clone().map(|why| ("why", why));
-        for (name, value) in peer.iter().chain(&why).chain(more) {
+        for (name, value) in peer.iter().chain(&why).chain(extra_args) {
             put_key(out, name);
             put_text(out, value);
         }
@@ -186,17 +186,17 @@ impl Timeline {
     /// Returns the thread of a protocol's lane: lane 0 holds messages, the others operations.
     /// Writes the metadata of a new thread, and of a new peer.
     fn thread(&mut self, peer: Peer, protocol: &str, lane: usize) -> u64 {
-        let place = (protocol.to_owned(), lane);
+        let key = (protocol.to_owned(), lane);
         if let Some(known) = self
             .threads
             .get(&peer)
-            .and_then(|threads| threads.get(&place))
+            .and_then(|threads| threads.get(&key))
         {
             return *known;
         }
         let threads = self.threads.entry(peer).or_default();
         let number = threads.len() as u64 + 1;
-        threads.insert(place, number);
+        threads.insert(key, number);
         if number == 1 {
             self.metadata(peer, 0, "process_name", &peer.to_string());
         }
@@ -221,11 +221,12 @@ impl Timeline {
         if !message.kept {
             return;
         }
-        let fate = ("fate", message.outcome_text());
+        let outcome = ("fate", message.outcome_text());
         let latency = message
             .latency_ns()
             .map(|ns| ("latency_us", decimal(ns, 3, 3)));
-        let more: Vec<(&str, String)> = [Some(fate), latency].into_iter().flatten().collect();
+        let extra_args: Vec<(&str, String)> =
+            [Some(outcome), latency].into_iter().flatten().collect();
         let arrow = message
             .sent
             .as_ref()
@@ -242,7 +243,7 @@ impl Timeline {
                     format!(",\"bind_id\":\"0x{arrow:x}\",\"{direction}\":true").as_bytes(),
                 );
             }
-            self.close(row, &more);
+            self.close(row, &extra_args);
         }
     }
 
@@ -284,14 +285,18 @@ impl Timeline {
         let lane = &operation.data;
         let (first, start) = operation.first;
         let thread = self.thread(operation.peer, &lane.protocol, lane.number);
-        let took = operation
+        let duration_ns = operation
             .last
             .as_nanos()
             .saturating_sub(start.as_nanos())
             .max(1);
         let out = self.event("X", operation.peer, thread, start, &lane.title, "operation");
         out.extend_from_slice(
-            format!(",\"dur\":{},\"args\":{{\"seq\":", decimal(took, 3, 3)).as_bytes(),
+            format!(
+                ",\"dur\":{},\"args\":{{\"seq\":",
+                decimal(duration_ns, 3, 3)
+            )
+            .as_bytes(),
         );
         put_id(out, first);
         put_key(out, "steps");

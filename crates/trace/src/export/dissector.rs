@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use peerglass_core::layout::{Format, Holds};
+use peerglass_core::layout::{Format, Holds, Known};
 
 /// The script. The tables between the two marker lines below are regenerated; those in the file
 /// describe the protocols of the first release.
@@ -64,17 +64,17 @@ impl Tables {
             }
             let mut fields = BTreeMap::new();
             let mut inner = Vec::new();
-            for field in format.0 {
-                let may_omit_prefix = parent.is_empty() || field.1 != "type";
-                let name = if may_omit_prefix && names.insert(field.1.to_owned()) {
-                    field.1.to_owned()
+            for &Known(number, field_name, field_type) in format.0 {
+                let may_omit_prefix = parent.is_empty() || field_name != "type";
+                let name = if may_omit_prefix && names.insert(field_name.to_owned()) {
+                    field_name.to_owned()
                 } else {
-                    format!("{parent}_{}", field.1)
+                    format!("{parent}_{}", field_name)
                 };
-                if let Holds::Message(format) = field.2 {
-                    inner.push((field.1, format));
+                if let Holds::Message(format) = field_type {
+                    inner.push((field_name, format));
                 }
-                fields.insert(field.0, (name, String::new()));
+                fields.insert(number, (name, String::new()));
             }
             waiting.extend(inner.into_iter().rev());
             self.messages.push(Message {
@@ -84,10 +84,10 @@ impl Tables {
             });
         }
         for at in first..self.messages.len() {
-            for field in self.messages[at].format.0 {
-                let field_type = self.lua_type(first, field.2);
-                if let Some(entry) = self.messages[at].fields.get_mut(&field.0) {
-                    entry.1 = field_type;
+            for &Known(number, _, field_type) in self.messages[at].format.0 {
+                let field_type = self.lua_type(first, field_type);
+                if let Some((_, description)) = self.messages[at].fields.get_mut(&number) {
+                    *description = field_type;
                 }
             }
         }

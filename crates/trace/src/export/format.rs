@@ -139,19 +139,22 @@ impl Format {
     /// Returns the name, such as `mermaid`.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        self.description().0
+        let Description(name, ..) = self.description();
+        name
     }
 
     /// Returns the file extension without the dot, such as `mmd`.
     #[must_use]
     pub const fn extension(self) -> &'static str {
-        self.description().1
+        let Description(_, extension, _) = self.description();
+        extension
     }
 
     /// Returns a one-line description of the format and the programs that open it.
     #[must_use]
     pub const fn describe(self) -> &'static str {
-        self.description().2
+        let Description(.., summary) = self.description();
+        summary
     }
 
     /// Returns whether the export also uses records that are not selected. If so, pass it all rows

@@ -146,11 +146,11 @@ fn gather(steps: bool, max_characters: usize, rows: Rows<'_>) -> Result<[Entries
 impl Entries {
     fn text(&self, provenance: &Provenance<'_>, parts: bool) -> Result<String, ExportError> {
         if self.is_full() {
-            return Err(self.refuse(self.characters, parts));
+            return Err(self.size_error(self.characters, parts));
         }
         let charts = split(provenance, self, parts);
         if charts.len() > MAX_PARTS {
-            return Err(self.refuse((charts.len() * MAX_CHARACTERS) as u64, parts));
+            return Err(self.size_error((charts.len() * MAX_CHARACTERS) as u64, parts));
         }
         if parts {
             return Ok(page(provenance, &charts));
@@ -159,7 +159,7 @@ impl Entries {
         text.extend(charts.iter().map(|chart| chart.text(provenance, None)));
         match length(&text) {
             ..=MAX_CHARACTERS => Ok(text),
-            characters => Err(self.refuse(characters as u64, parts)),
+            characters => Err(self.size_error(characters as u64, parts)),
         }
     }
 
@@ -203,7 +203,7 @@ impl Entries {
 
     fn note(&mut self, row: &Row) {
         self.notes += 1;
-        let line = format!("Note over {}: {}\n", row.peer, words(row));
+        let line = format!("Note over {}: {}\n", row.peer, note_text(row));
         self.add(row.seq, [row.peer; 2], line);
     }
 
@@ -215,7 +215,7 @@ impl Entries {
         }
     }
 
-    fn refuse(&self, characters: u64, parts: bool) -> ExportError {
+    fn size_error(&self, characters: u64, parts: bool) -> ExportError {
         let messages = self.messages;
         let notes = self.notes;
         if parts {
@@ -256,7 +256,7 @@ fn label(message: &Message, row: &Row) -> String {
 }
 
 /// Describes a record that is not a message.
-fn words(row: &Row) -> String {
+fn note_text(row: &Row) -> String {
     let mut text = format!("{} {}", row.seq, row.kind);
     for part in [
         row.operation.as_deref(),
@@ -356,7 +356,7 @@ impl Chart {
 /// Returns one chart with all lines or, if `parts` is set, as many charts as needed.
 fn split(provenance: &Provenance<'_>, entries: &Entries, parts: bool) -> Vec<Chart> {
     // The largest part numbers give the longest preamble.
-    let room = if parts {
+    let capacity = if parts {
         MAX_CHARACTERS - length(&preamble(provenance, Some((MAX_PARTS, MAX_PARTS))))
     } else {
         usize::MAX
@@ -364,7 +364,7 @@ fn split(provenance: &Provenance<'_>, entries: &Entries, parts: bool) -> Vec<Cha
     let mut charts = Vec::new();
     let mut chart = Chart::default();
     for entry in entries.lines.values() {
-        if chart.length + chart.cost(entry) > room {
+        if chart.length + chart.cost(entry) > capacity {
             charts.push(std::mem::take(&mut chart));
         }
         chart.add(entry);

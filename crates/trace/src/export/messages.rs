@@ -22,7 +22,7 @@ pub(crate) const WINDOW: usize = 1 << 17;
 #[derive(Clone, Debug)]
 pub(crate) struct Message {
     /// The send time.
-    since: Option<Time>,
+    sent_at: Option<Time>,
     pub(crate) sent: Option<Row>,
     /// The outcome: the `received` or `dropped` record.
     pub(crate) end: Option<Row>,
@@ -54,7 +54,7 @@ impl Message {
     /// Returns the latency, if the message arrived.
     pub(crate) fn latency_ns(&self) -> Option<u64> {
         let end = self.end.as_ref().filter(|row| row.is(Kind::Received))?;
-        Some(end.time.as_nanos().saturating_sub(self.since?.as_nanos()))
+        Some(end.time.as_nanos().saturating_sub(self.sent_at?.as_nanos()))
     }
 
     /// Returns the outcome as text: `received`, `dropped (loss)`, `under way`, `fate unknown`.
@@ -129,27 +129,27 @@ impl Messages {
 
     fn end(&mut self, outcome: MarkedRow) -> Message {
         let sent = self.open.take(&outcome.row);
-        let before = if sent.is_none() {
+        let original = if sent.is_none() {
             self.ended.of(&outcome.row)
         } else {
             None
         };
         let kept = outcome.kept
             || sent.as_ref().is_some_and(|sent| sent.kept)
-            || before.is_some_and(|(_, kept)| kept);
+            || original.is_some_and(|(_, kept)| kept);
         if let Some(sent) = &sent {
             self.ended.add(&sent.row, kept);
         }
-        let since = sent
+        let sent_at = sent
             .as_ref()
             .map(|sent| sent.row.time)
-            .or(before.map(|(time, _)| time));
+            .or(original.map(|(time, _)| time));
         Message {
-            since,
+            sent_at,
             sent: sent.map(|sent| sent.row),
             end: Some(outcome.row),
             is_evicted: false,
-            copy: before.is_some(),
+            copy: original.is_some(),
             kept,
         }
     }
@@ -172,7 +172,7 @@ impl Messages {
 
 fn without_outcome(marked: MarkedRow, is_evicted: bool) -> Message {
     Message {
-        since: Some(marked.row.time),
+        sent_at: Some(marked.row.time),
         sent: Some(marked.row),
         end: None,
         is_evicted,

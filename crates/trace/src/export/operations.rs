@@ -52,8 +52,8 @@ impl<T> Operations<T> {
         row: &Row,
         make: impl FnOnce() -> Option<T>,
     ) -> Option<&mut Operation<T>> {
-        let place = key(row)?;
-        if !self.open.contains_key(&place) {
+        let id = key(row)?;
+        if !self.open.contains_key(&id) {
             let new = Operation {
                 peer: row.peer,
                 first: (row.seq, row.time),
@@ -62,9 +62,9 @@ impl<T> Operations<T> {
                 end: "open".to_owned(),
                 data: make()?,
             };
-            self.open.insert(place.clone(), new);
+            self.open.insert(id.clone(), new);
         }
-        let operation = self.open.get_mut(&place)?;
+        let operation = self.open.get_mut(&id)?;
         operation.steps += 1;
         operation.last = row.time;
         Some(operation)
@@ -92,7 +92,7 @@ impl<T> Operations<T> {
                 .collect()
         } else if FINAL_STEPS.contains(&last) {
             key(row)
-                .and_then(|place| self.open.remove(&place))
+                .and_then(|id| self.open.remove(&id))
                 .map(|operation| Operation {
                     end: last.to_owned(),
                     ..operation

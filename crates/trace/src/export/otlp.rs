@@ -91,8 +91,8 @@ pub(crate) fn write(
     }
     traces.end();
     put(&mut traces)?;
-    let begun = if bytes == b"," { &[][..] } else { OPEN };
-    out.write_all(begun)
+    let missing_opening = if bytes == b"," { &[][..] } else { OPEN };
+    out.write_all(missing_opening)
         .and_then(|()| out.write_all(CLOSE))
         .map_err(ExportError::Write)
 }
@@ -148,11 +148,11 @@ impl Traces {
             self.message(&message);
         }
         let time = self.unix_ns(time);
-        let over = self
+        let inactive = self
             .roots
             .extract_if(.., |_, root| root.end < time)
             .map(|(_, root)| root);
-        self.batch.extend(over);
+        self.batch.extend(inactive);
     }
 
     /// Converts a time of the run to nanoseconds since the Unix epoch. A simulated run begins at

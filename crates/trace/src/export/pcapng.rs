@@ -114,7 +114,7 @@ pub(crate) fn write(
     capture.section(provenance);
     let mut queue = PacketQueue::default();
     for marked in rows {
-        queue.take(marked?);
+        queue.push(marked?);
         while queue.slots.len() > WINDOW
             || queue
                 .slots
@@ -140,7 +140,7 @@ pub(crate) fn write(
 impl PacketQueue {
     /// Queues a sent or received message as a packet, and attaches an outcome to its sender's
     /// packet.
-    fn take(&mut self, marked: MarkedRow) {
+    fn push(&mut self, marked: MarkedRow) {
         match marked.row.which() {
             Some(Kind::Sent) => self.slots.push_back(Slot {
                 row: marked.row,
@@ -162,16 +162,16 @@ impl PacketQueue {
             why: row.why.clone(),
             latency_ns: None,
         };
-        let latency = |since: Time| {
-            Some(row.time.as_nanos().saturating_sub(since.as_nanos()))
+        let latency = |sent_at: Time| {
+            Some(row.time.as_nanos().saturating_sub(sent_at.as_nanos()))
                 .filter(|_| name == "received")
         };
-        let place = row.cause.and_then(|cause| {
+        let sent_index = row.cause.and_then(|cause| {
             self.slots
                 .binary_search_by_key(&cause, |slot| slot.row.seq)
                 .ok()
         });
-        if let Some(sent) = place.and_then(|at| self.slots.get_mut(at)) {
+        if let Some(sent) = sent_index.and_then(|at| self.slots.get_mut(at)) {
             outcome.latency_ns = latency(sent.row.time);
             (sent.kept, kept) = (sent.kept || kept, sent.kept || kept);
             if sent.outcome.name.is_none() {
@@ -182,8 +182,8 @@ impl PacketQueue {
                 row.fields.clone_from(&sent.row.fields);
             }
             row.wire = row.wire.or_else(|| sent.row.wire.clone());
-        } else if let Some((since, was_kept)) = self.ended.of(&row) {
-            outcome.latency_ns = latency(since);
+        } else if let Some((sent_at, was_kept)) = self.ended.of(&row) {
+            outcome.latency_ns = latency(sent_at);
             kept |= was_kept;
         }
         if name == "received" {

@@ -191,9 +191,9 @@ impl Bounds {
 }
 
 /// Intersects two conditions, where `None` admits everything.
-fn both<T>(a: Option<T>, b: Option<T>, meet: impl FnOnce(T, T) -> T) -> Option<T> {
+fn both<T>(a: Option<T>, b: Option<T>, intersect: impl FnOnce(T, T) -> T) -> Option<T> {
     match (a, b) {
-        (Some(a), Some(b)) => Some(meet(a, b)),
+        (Some(a), Some(b)) => Some(intersect(a, b)),
         (a, b) => a.or(b),
     }
 }
@@ -299,5 +299,5 @@ impl Kinds {
 
 const _: () = assert!(
     What::KINDS < 16,
-    "a kind of its own bit, and one for those that are not known"
+    "`Kinds` needs one bit for each kind, and one for unknown kinds"
 );

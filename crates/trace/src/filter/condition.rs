@@ -36,7 +36,7 @@ impl Parser<'_> {
             Some(comparison) => self.compare(&place, comparison, operator)?,
             None if self.eat_word("in") => self.set(&place)?,
             None if self.eat_word("contains") => {
-                self.needs_text(&place, operator)?;
+                self.require_text(&place, operator)?;
                 // A substring need not be a valid value of the column.
                 Check::Contains(if place.value_type() == ValueType::Text {
                     Literal::Text(self.text()?)
@@ -45,11 +45,11 @@ impl Parser<'_> {
                 })
             }
             None if self.eat("^=") => {
-                self.needs_text(&place, operator)?;
+                self.require_text(&place, operator)?;
                 Check::StartsWith(self.text()?)
             }
             None if self.eat("~") => {
-                self.needs_text(&place, operator)?;
+                self.require_text(&place, operator)?;
                 Check::Like(self.needle()?)
             }
             None => return self.presence(place),
@@ -72,7 +72,7 @@ impl Parser<'_> {
                 place: excerpt(&place.to_string()),
                 because: "cannot be followed by `not`",
                 instead: format!(
-                    "`not` stands before the whole condition, as in `not {} in …`",
+                    "`not` must precede the whole condition, as in `not {} in …`",
                     excerpt(&place.to_string())
                 ),
             }));
@@ -113,7 +113,7 @@ impl Parser<'_> {
                 found: format!("`{}`", excerpt(word)),
             },
             _ if word.starts_with(|first: char| first.is_ascii_digit()) => Problem::Expected {
-                wanted: "a column (columns stand on the left, values on the right)".to_owned(),
+                wanted: "a column (columns go on the left, values on the right)".to_owned(),
                 found: format!("`{}`", excerpt(word)),
             },
             _ => Problem::Column {
@@ -139,20 +139,20 @@ impl Parser<'_> {
     ) -> Result<Check, FilterError> {
         let ordering = !matches!(comparison, Comparison::Equal | Comparison::Unequal);
         if ordering && place.value_type() == ValueType::Text {
-            return Err(self.no_order(place, operator));
+            return Err(self.unordered_type_error(place, operator));
         }
         let (literal, _) = self.value(place)?;
         if ordering && matches!(literal, Literal::Text(_) | Literal::Bool(_)) {
-            return Err(self.no_order(place, operator));
+            return Err(self.unordered_type_error(place, operator));
         }
         Ok(Check::Compare(comparison, literal))
     }
 
-    fn no_order(&self, place: &Place, span: Range<usize>) -> FilterError {
+    fn unordered_type_error(&self, place: &Place, span: Range<usize>) -> FilterError {
         let because = if place.value_type() == ValueType::Text {
             "is text, which has no order"
         } else {
-            "is compared with what has no order"
+            "is compared with a value that has no order"
         };
         FilterError::new(
             self.text,
@@ -165,7 +165,7 @@ impl Parser<'_> {
         )
     }
 
-    fn needs_text(&self, place: &Place, span: Range<usize>) -> Result<(), FilterError> {
+    fn require_text(&self, place: &Place, span: Range<usize>) -> Result<(), FilterError> {
         match place.value_type() {
             ValueType::Text | ValueType::Any => Ok(()),
             _ => Err(FilterError::new(
@@ -173,7 +173,7 @@ impl Parser<'_> {
                 span,
                 operator_problem(
                     place,
-                    "is no text and no list",
+                    "is neither text nor a list",
                     "there are ==, !=, <, <=, >, >= and in",
                 ),
             )),
@@ -183,10 +183,10 @@ impl Parser<'_> {
     /// Parses a range such as `3..9`, or a set in braces.
     fn set(&mut self, place: &Place) -> Result<Check, FilterError> {
         if !self.eat("{") {
-            let alone = self.expected("a range such as `3..9` or a set such as `{1, 4, 9}`");
+            let not_a_set = self.expected("a range such as `3..9` or a set such as `{1, 4, 9}`");
             let member = self.member(place)?;
             return if matches!(member, Member::One(_)) {
-                Err(alone)
+                Err(not_a_set)
             } else {
                 Ok(Check::In(vec![member]))
             };
@@ -211,7 +211,7 @@ impl Parser<'_> {
             return Ok(Member::One(from));
         }
         if matches!(from, Literal::Text(_) | Literal::Bool(_)) {
-            return Err(self.no_order(place, dots));
+            return Err(self.unordered_type_error(place, dots));
         }
         let (to, last) = self.value(place)?;
         let (from, to) = coerce(from, to);
@@ -293,7 +293,7 @@ fn bad_range(order: Option<Ordering>, from: &str, dots: &str, to: &str) -> Probl
         },
         Some(_) => Problem::EmptyRange {
             range,
-            hint: format!("`..` leaves its end out, `{from}..={to}` takes it in"),
+            hint: format!("`..` excludes its end, `{from}..={to}` includes it"),
         },
     }
 }

@@ -224,11 +224,11 @@ fn symbol_hint(char: char) -> &'static str {
         '&' => ": did you mean `&&`?",
         '|' => ": did you mean `||`?",
         '^' => ": did you mean `^=`, begins with?",
-        '[' | ']' => ": a set stands in braces, as in `peer in {1, 4, 9}`",
+        '[' | ']' => ": write a set in braces, as in `peer in {1, 4, 9}`",
         '*' | '?' => {
             ": there are no wildcards, but `^=` (begins with) and `~` (contains, whatever the case)"
         }
         '.' => ": a field is written as one word, `fields.target`",
-        _ => ": text with such characters stands in quotes",
+        _ => ": put text with such characters in quotes",
     }
 }

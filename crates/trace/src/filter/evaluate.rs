@@ -128,18 +128,18 @@ fn contains(text: &str, needle: &str) -> bool {
 
 impl Check {
     pub(super) fn passes_number(&self, number: u64) -> bool {
-        let of = |literal: &Literal| literal.ordinal().map(|ordinal| number.cmp(&ordinal));
+        let compare = |literal: &Literal| literal.ordinal().map(|ordinal| number.cmp(&ordinal));
         match self {
             Check::Compare(comparison, literal) => {
-                of(literal).is_some_and(|order| comparison.holds(order))
+                compare(literal).is_some_and(|order| comparison.holds(order))
             }
-            Check::In(members) => members.iter().any(|member| member.includes(of)),
+            Check::In(members) => members.iter().any(|member| member.includes(compare)),
             Check::Contains(_) | Check::StartsWith(_) | Check::Like(_) => false,
         }
     }
 
     pub(super) fn passes_text(&self, text: &str) -> bool {
-        let of = |literal: &Literal| {
+        let compare = |literal: &Literal| {
             if let Literal::Text(wanted) = literal {
                 Some(text.cmp(wanted))
             } else {
@@ -148,9 +148,9 @@ impl Check {
         };
         match self {
             Check::Compare(comparison, literal) => {
-                of(literal).is_some_and(|order| comparison.holds(order))
+                compare(literal).is_some_and(|order| comparison.holds(order))
             }
-            Check::In(members) => members.iter().any(|member| member.includes(of)),
+            Check::In(members) => members.iter().any(|member| member.includes(compare)),
             Check::Contains(Literal::Text(part)) => text.contains(&**part),
             Check::Contains(_) => false,
             Check::StartsWith(beginning) => text.starts_with(&**beginning),
@@ -159,12 +159,12 @@ impl Check {
     }
 
     fn passes(&self, value: &Value) -> bool {
-        let of = |literal: &Literal| order(value, literal);
+        let compare = |literal: &Literal| order(value, literal);
         match (self, value) {
             (Check::Compare(comparison, literal), _) => {
-                of(literal).is_some_and(|order| comparison.holds(order))
+                compare(literal).is_some_and(|order| comparison.holds(order))
             }
-            (Check::In(members), _) => members.iter().any(|member| member.includes(of)),
+            (Check::In(members), _) => members.iter().any(|member| member.includes(compare)),
             (Check::Contains(literal), Value::List(list)) => list
                 .iter()
                 .any(|element| order(element, literal) == Some(Ordering::Equal)),
@@ -195,15 +195,17 @@ impl Comparison {
 }
 
 impl Member {
-    /// Returns whether this member contains a value. `of` compares the value with a literal.
-    fn includes(&self, of: impl Fn(&Literal) -> Option<Ordering>) -> bool {
+    /// Returns whether this member contains a value. `compare` compares the value with a literal.
+    fn includes(&self, compare: impl Fn(&Literal) -> Option<Ordering>) -> bool {
         match self {
-            Member::One(literal) => of(literal).is_some_and(Ordering::is_eq),
+            Member::One(literal) => compare(literal).is_some_and(Ordering::is_eq),
             Member::Range { from, to } => {
-                of(from).is_some_and(Ordering::is_ge) && of(to).is_some_and(Ordering::is_lt)
+                compare(from).is_some_and(Ordering::is_ge)
+                    && compare(to).is_some_and(Ordering::is_lt)
             }
             Member::Inclusive { from, to } => {
-                of(from).is_some_and(Ordering::is_ge) && of(to).is_some_and(Ordering::is_le)
+                compare(from).is_some_and(Ordering::is_ge)
+                    && compare(to).is_some_and(Ordering::is_le)
             }
         }
     }

@@ -96,7 +96,7 @@ fn word(column: Column, text: &str, quoted: bool) -> Result<Literal, Problem> {
             Some(suggestion) => wrong(
                 "protocol",
                 format!(
-                    "did you mean `{suggestion}`? One of your own that is called so stands in \
+                    "did you mean `{suggestion}`? For your own protocol of that name, use \
                      quotes, as in `proto == \"{}\"`",
                     excerpt(text)
                 ),
@@ -287,10 +287,10 @@ impl fmt::Display for Literal {
 
 /// Writes `amount` in the largest of `units` that holds it exactly.
 fn put_quantity(f: &mut fmt::Formatter<'_>, amount: u64, units: &[Unit]) -> fmt::Result {
-    let (unit, per) = units
+    let (unit, factor) = units
         .iter()
         .rev()
-        .find(|(_, per)| amount > 0 && amount.is_multiple_of(*per))
+        .find(|(_, factor)| amount > 0 && amount.is_multiple_of(*factor))
         .unwrap_or(&units[0]);
-    write!(f, "{}{unit}", amount / per)
+    write!(f, "{}{unit}", amount / factor)
 }

@@ -50,9 +50,9 @@ pub(super) fn suggestion(word: &str) -> Option<&'static str> {
         return None;
     }
     let lower = word.to_lowercase();
-    let elsewhere = ALIASES.iter().find(|(name, _)| *name == lower);
-    elsewhere
-        .map(|(_, ours)| *ours)
+    let alias = ALIASES.iter().find(|(name, _)| *name == lower);
+    alias
+        .map(|(_, canonical)| *canonical)
         .or_else(|| nearest(word, names()))
 }
 

@@ -116,14 +116,14 @@ impl Clock {
     }
 
     /// Derives the clock of a neighbouring node from `self` and the `relation` between the two.
-    fn next(&self, relation: &ClockRelation, via: usize, next_is_late: bool) -> Self {
-        let early = i128::from(relation.from.as_nanos());
-        let late = early + relation.offset;
-        // When clock A shows `early`, clock B shows `late`. B runs faster by `relation.drift`.
-        let (neighbour_time, own_time, rate) = if next_is_late {
-            (late, early, 1.0 / (1.0 + relation.drift))
+    fn next(&self, relation: &ClockRelation, via: usize, next_is_b: bool) -> Self {
+        let a = i128::from(relation.from.as_nanos());
+        let b = a + relation.offset;
+        // When clock A shows `a`, clock B shows `b`. B runs faster by `relation.drift`.
+        let (neighbour_time, own_time, rate) = if next_is_b {
+            (b, a, 1.0 / (1.0 + relation.drift))
         } else {
-            (early, late, 1.0 + relation.drift)
+            (a, b, 1.0 + relation.drift)
         };
         let [neighbour_time, own_time] = [neighbour_time, own_time]
             .map(|ns| Time::from_nanos(u64::try_from(ns.max(0)).unwrap_or(u64::MAX)));
@@ -196,13 +196,14 @@ fn nearest(
             .flatten()
             .filter(|clock| clock.reference == reference)
     };
-    let candidates = relations.iter().filter_map(|((early, late), relation)| {
-        match (known(*early), known(*late)) {
-            (Some(clock), None) => Some((*late, clock.next(relation, *early, true))),
-            (None, Some(clock)) => Some((*early, clock.next(relation, *late, false))),
-            _ => None,
-        }
-    });
+    let candidates =
+        relations
+            .iter()
+            .filter_map(|((a, b), relation)| match (known(*a), known(*b)) {
+                (Some(clock), None) => Some((*b, clock.next(relation, *a, true))),
+                (None, Some(clock)) => Some((*a, clock.next(relation, *b, false))),
+                _ => None,
+            });
     candidates.min_by_key(|(node, clock)| (clock.bound_ns, *node))
 }
 
@@ -222,16 +223,16 @@ impl Delays {
         let sent = i128::from(matched.sent_at.as_nanos());
         let received = i128::from(matched.received_at.as_nanos());
         let is_forward = matched.sender < matched.receiver;
-        let (early, late) = if is_forward {
+        let (a, b) = if is_forward {
             (sent, received)
         } else {
             (received, sent)
         };
         // Differences are small enough for floating point to keep nanoseconds, times since 1970 are
         // not.
-        let (from, offset) = *self.first.get_or_insert((early, late - early));
-        let at = (early - from) as f64;
-        let ahead = (late - early - offset) as f64;
+        let (from, offset) = *self.first.get_or_insert((a, b - a));
+        let at = (a - from) as f64;
+        let ahead = (b - a - offset) as f64;
         if is_forward {
             self.forward.push((at, ahead))
         } else {

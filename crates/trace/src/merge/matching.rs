@@ -161,18 +161,18 @@ fn group_by_fingerprint(
             .0
             .push((ends, end));
     }
-    let mut left_sent = Vec::new();
-    let mut left_received = Vec::new();
+    let mut unmatched_sent = Vec::new();
+    let mut unmatched_received = Vec::new();
     for (ends, end) in received {
         let group = groups
             .get_mut(&(ends, content_hash(&end), end.bytes))
-            .map_or(&mut left_received, |group| &mut group.1);
+            .map_or(&mut unmatched_received, |group| &mut group.1);
         group.push((ends, end));
     }
     let mut found = Vec::new();
     for (((sender, receiver), ..), (sent, received)) in groups {
         if received.is_empty() {
-            left_sent.extend(sent);
+            unmatched_sent.extend(sent);
         } else {
             let moments = |of: Vec<IdentifiedRecord>| {
                 of.into_iter().map(|(_, end)| (end.seq, end.time)).collect()
@@ -185,8 +185,8 @@ fn group_by_fingerprint(
             });
         }
     }
-    left_sent.sort_by_key(|((sender, _), end)| (*sender, end.seq));
-    (found, left_sent, left_received)
+    unmatched_sent.sort_by_key(|((sender, _), end)| (*sender, end.seq));
+    (found, unmatched_sent, unmatched_received)
 }
 
 impl Group {

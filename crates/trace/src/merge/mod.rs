@@ -191,7 +191,7 @@ impl Plan {
     }
 
     /// Returns the match for record `received` of run `receiver`.
-    fn sending(&self, receiver: usize, received: u64) -> Option<&Match> {
+    fn matched_send(&self, receiver: usize, received: u64) -> Option<&Match> {
         let at = self
             .matches
             .binary_search_by_key(&(receiver, received), |of| (of.receiver, of.received))
@@ -217,11 +217,11 @@ impl fmt::Display for Plan {
                 Shortened(identities.id(identities.me()).unwrap_or_default())
             )?;
             let Some(via) = clock.via() else {
-                let leads = self
+                let is_reference = self
                     .clocks
                     .iter()
                     .any(|other| other.via().is_some() && other.reference() == run);
-                f.write_str(if leads {
+                f.write_str(if is_reference {
                     "its clock is the reference"
                 } else {
                     "its clock is not adjusted, because no messages show its offset"

@@ -113,10 +113,11 @@ impl<I> Woven<'_, I> {
                 *n,
             )
         };
-        let free = heads()
+        let ready = heads()
             .filter(|(n, row)| !self.waits(*n, row))
             .min_by_key(time);
-        free.map(|(n, _)| (n, false))
+        ready
+            .map(|(n, _)| (n, false))
             .or_else(|| heads().min_by_key(time).map(|(n, _)| (n, true)))
     }
 
@@ -124,7 +125,7 @@ impl<I> Woven<'_, I> {
     fn waits(&self, run: usize, row: &Row) -> bool {
         let Some(of) = self
             .plan
-            .sending(run, row.seq)
+            .matched_send(run, row.seq)
             .filter(|_| row.is(Kind::Received))
         else {
             return false;
@@ -145,14 +146,14 @@ impl<I> Woven<'_, I> {
             .copied()
             .unwrap_or(super::Clock::as_reference(run));
         let time = clock.correct(row.time);
-        let sending = self
+        let matched_send = self
             .plan
-            .sending(run, row.seq)
+            .matched_send(run, row.seq)
             .filter(|_| row.is(Kind::Received) && !waits);
-        let cause = sending.and_then(|of| self.runs.get(of.sender)?.number(of.sent));
+        let cause = matched_send.and_then(|of| self.runs.get(of.sender)?.number(of.sent));
         self.cycles_broken += u64::from(waits);
         if let Some((of, sender)) =
-            sending.and_then(|of| Some((of, self.plan.clocks.get(of.sender)?)))
+            matched_send.and_then(|of| Some((of, self.plan.clocks.get(of.sender)?)))
             && sender.correct(of.sent_at) > time
         {
             self.clamped += 1;

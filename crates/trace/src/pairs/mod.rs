@@ -274,12 +274,12 @@ impl Pairs {
             }
             self.note(row, other, id, Role::Arrival);
         } else if role != Role::Arrival && (row.peer, other) == (asker, asked) {
-            finished.extend(self.answered(row, id));
+            finished.extend(self.complete(row, id));
         }
     }
 
     /// Finishes the exchange `id`, whose response has arrived as `row`.
-    fn answered(&mut self, row: &Row, id: u64) -> Option<Exchange> {
+    fn complete(&mut self, row: &Row, id: u64) -> Option<Exchange> {
         let open = self.open.get_mut(&id)?;
         let exchange = open.exchange.take()?;
         if let Some(key) = open.key {

@@ -13,10 +13,10 @@ use super::model::{Replay, Source};
 use super::tables::{Cursor, Note, NoteKind, Operation, Peer, Row};
 
 /// The maximum number of lines of an explanation that a replay shows.
-const LINES: usize = 40;
+const MAX_LINES: usize = 40;
 
 /// The seconds between two events of a history, as in a counterexample.
-const EVENT: f64 = 0.001;
+const EVENT_SPACING: f64 = 0.001;
 
 /// An operation of a history without times.
 #[doc(hidden)]
@@ -68,12 +68,12 @@ impl Replay {
             );
         }
         replay.notes.sort_by_cached_key(|note| note.record);
-        replay.end = replay.notes.last().map_or(0.0, |note| note.start) + EVENT;
+        replay.end = replay.notes.last().map_or(0.0, |note| note.start) + EVENT_SPACING;
         replay
     }
 
     fn add_bar(&mut self, bar: &Bar, peer: u32) {
-        let at = |event: u64| Cursor::new(event as f64 * EVENT, Some(event));
+        let at = |event: u64| Cursor::new(event as f64 * EVENT_SPACING, Some(event));
         let mut note = |event: u64, kind: NoteKind, what: String| {
             let note = Note {
                 peer: Some(peer),
@@ -139,10 +139,12 @@ impl Replay {
         for row in &mut self.operations {
             // Each real node counts its own asks, as in `p7:ask 3`.
             let (peer, name) = row.name.split_once(':').unwrap_or(("", &row.name));
-            let mut same = named.range((name, peer)..).take_while(|it| it.0 == name);
+            let mut same = named
+                .range((name, peer)..)
+                .take_while(|(other, _)| *other == name);
             if same
                 .next()
-                .is_some_and(|it| peer.is_empty() || it.1 == peer)
+                .is_some_and(|(_, owner)| peer.is_empty() || *owner == peer)
             {
                 row.impossible = true;
                 let end = row.ends().unwrap_or(row.begins());
@@ -154,7 +156,7 @@ impl Replay {
 }
 
 fn lines(text: &str) -> String {
-    let lines = text.lines().take(LINES);
+    let lines = text.lines().take(MAX_LINES);
     let lines: Vec<_> = lines
         .map(|line| crate::sentence::clipped(line, 300))
         .collect();

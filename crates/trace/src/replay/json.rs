@@ -185,7 +185,7 @@ struct Document<'a>(&'a Replay, Wanted<'a>);
 
 impl Serialize for Document<'_> {
     fn serialize<S: Serializer>(&self, out: S) -> Result<S::Ok, S::Error> {
-        let replay = self.0;
+        let Self(replay, wanted) = *self;
         let mut map = out.serialize_map(None)?;
         map.serialize_entry("format", "peerglass-replay")?;
         map.serialize_entry("version", &1)?;
@@ -199,8 +199,8 @@ impl Serialize for Document<'_> {
         map.serialize_entry("gaps", &replay.gaps)?;
         map.serialize_entry("opening", &replay.opening)?;
         map.serialize_entry("picture", &replay.picture())?;
-        map.serialize_entry("tables", &Tables(replay, self.1))?;
-        if self.1.has("staging") {
+        map.serialize_entry("tables", &Tables(replay, wanted))?;
+        if wanted.has("staging") {
             map.serialize_entry("staging", &Staging(replay))?;
         }
         map.end()

@@ -100,12 +100,12 @@ impl Drawing<'_> {
 
     fn traffic_of(&self, kind: Link, pair: (Peer, Peer)) -> Traffic {
         let has_transfer = || self.topology.transfers.contains_key(&pair);
-        let is_elsewhere = match kind {
+        let is_on_other_link = match kind {
             Link::Transfer => false,
             Link::Connection => has_transfer(),
             Link::Contact => has_transfer() || self.topology.connections.contains_key(&pair),
         };
-        match is_elsewhere {
+        match is_on_other_link {
             true => Traffic::default(),
             false => self.topology.traffic(pair.0, pair.1),
         }

@@ -71,7 +71,7 @@ impl Graph {
         for source in &sources {
             let mut depth = vec![u32::MAX; nodes];
             let mut path_counts = vec![0.0f64; nodes];
-            let mut share = vec![0.0f64; nodes];
+            let mut dependency = vec![0.0f64; nodes];
             let mut order = Vec::new();
             let mut queue = VecDeque::from([*source]);
             (depth[*source as usize], path_counts[*source as usize]) = (0, 1.0);
@@ -90,13 +90,13 @@ impl Graph {
             for node in order.into_iter().rev() {
                 for to in &self.to[node as usize] {
                     if depth[*to as usize] == depth[node as usize] + 1 {
-                        share[node as usize] += path_counts[node as usize]
+                        dependency[node as usize] += path_counts[node as usize]
                             / path_counts[*to as usize]
-                            * (1.0 + share[*to as usize]);
+                            * (1.0 + dependency[*to as usize]);
                     }
                 }
                 if node != *source {
-                    total[node as usize] += share[node as usize];
+                    total[node as usize] += dependency[node as usize];
                 }
             }
         }

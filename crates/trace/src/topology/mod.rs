@@ -333,9 +333,9 @@ impl Topology {
             }
             Some(Kind::Step) => {
                 let name = row.name()?;
-                let is_elsewhere = matches!(name, "admit" | "replace" | "evict" | "resume")
+                let is_other_overlay = matches!(name, "admit" | "replace" | "evict" | "resume")
                     && !self.is_tracked(row.protocol().unwrap_or_default(), name);
-                if is_elsewhere || (name == "block" && is_index_block(row)) {
+                if is_other_overlay || (name == "block" && is_index_block(row)) {
                     None
                 } else {
                     self.step(now, peer, name, row.other())
@@ -434,10 +434,10 @@ impl Topology {
         Change::Down(peer, lost)
     }
 
-    fn step(&mut self, now: Time, peer: Peer, name: &str, about: Option<Peer>) -> Option<Change> {
+    fn step(&mut self, now: Time, peer: Peer, name: &str, other: Option<Peer>) -> Option<Change> {
         match name {
-            "admit" | "replace" => self.admit(now, peer, about?),
-            "evict" => self.evict(peer, about?),
+            "admit" | "replace" => self.admit(now, peer, other?),
+            "evict" => self.evict(peer, other?),
             "resume" => {
                 let node = self.node(peer);
                 let before = node.contacts.len();
@@ -447,7 +447,7 @@ impl Topology {
                 Some(Change::Resumed(peer, resumed))
             }
             "block" => {
-                let from = about?;
+                let from = other?;
                 let transfer = self.transfers.entry((from, peer)).or_insert(Transfer {
                     since: now,
                     blocks: 0,
@@ -459,28 +459,28 @@ impl Topology {
         }
     }
 
-    fn admit(&mut self, now: Time, peer: Peer, about: Peer) -> Option<Change> {
+    fn admit(&mut self, now: Time, peer: Peer, other: Peer) -> Option<Change> {
         let node = self.node(peer);
-        if node.contacts.iter().any(|contact| contact.peer == about) {
+        if node.contacts.iter().any(|contact| contact.peer == other) {
             return None;
         }
         node.contacts.push(Contact {
-            peer: about,
+            peer: other,
             since: now,
         });
         self.contacts += 1;
-        Some(Change::Linked(Link::Contact, peer, about))
+        Some(Change::Linked(Link::Contact, peer, other))
     }
 
-    fn evict(&mut self, peer: Peer, about: Peer) -> Option<Change> {
+    fn evict(&mut self, peer: Peer, other: Peer) -> Option<Change> {
         let node = self.node(peer);
         let at = node
             .contacts
             .iter()
-            .position(|contact| contact.peer == about)?;
+            .position(|contact| contact.peer == other)?;
         node.contacts.swap_remove(at);
         self.contacts -= 1;
-        Some(Change::Unlinked(Link::Contact, peer, about))
+        Some(Change::Unlinked(Link::Contact, peer, other))
     }
 }
 

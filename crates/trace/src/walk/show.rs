@@ -107,7 +107,7 @@ struct Shortlist {
 impl Shortlist {
     /// Writes a step's changes to the shortlist, or the whole list the first time.
     fn put_changes(&mut self, f: &mut fmt::Formatter<'_>, row: &Row) -> fmt::Result {
-        let about = match row.field("peer") {
+        let step_peer = match row.field("peer") {
             Some(Value::Peer(peer)) => Some(*peer),
             _ => None,
         };
@@ -115,7 +115,7 @@ impl Shortlist {
         if now.is_empty() {
             // A query has its own step, so this change is not written.
             let asked = self.candidates.iter_mut();
-            let asked = asked.filter(|(peer, state)| Some(*peer) == about && *state == 'h');
+            let asked = asked.filter(|(peer, state)| Some(*peer) == step_peer && *state == 'h');
             asked.for_each(|(_, state)| *state = 'w');
             return Ok(());
         }
@@ -133,7 +133,7 @@ impl Shortlist {
             match state_before(*peer) {
                 None if before.is_empty() => change(state_name(*state), peer.to_string()),
                 None => change("new", format!("{peer} ({place})")),
-                Some((_, known)) if known == state || Some(*peer) == about => {}
+                Some((_, known)) if known == state || Some(*peer) == step_peer => {}
                 Some(_) => change(state_name(*state), peer.to_string()),
             }
         }

@@ -56,7 +56,7 @@ fields.a-b == 3
 ^^^^^ expected a condition, as in `peer == 7`, but found `'kad'`
 
 3 < seq
-^ expected a column (columns stand on the left, values on the right) but found `3`
+^ expected a column (columns go on the left, values on the right) but found `3`
 "#);
 }
 
@@ -94,10 +94,10 @@ kind == FIND_NODE
         ^^^^^^^^^ `FIND_NODE` is not a valid kind of record: there are up, down, command, event, timer, sent, received, dropped, unreachable, link_up, link_down, step, fault
 
 proto == kda
-         ^^^ `kda` is not a valid protocol: did you mean `kad`? One of your own that is called so stands in quotes, as in `proto == "kda"`
+         ^^^ `kda` is not a valid protocol: did you mean `kad`? For your own protocol of that name, use quotes, as in `proto == "kda"`
 
 proto == bitswap
-         ^^^^^^^ `bitswap` is not a valid protocol: did you mean `transfer`? One of your own that is called so stands in quotes, as in `proto == "bitswap"`
+         ^^^^^^^ `bitswap` is not a valid protocol: did you mean `transfer`? For your own protocol of that name, use quotes, as in `proto == "bitswap"`
 
 operation == kad
              ^^^ `kad` is not a valid operation: write `operation == kad#7` for one, `proto == kad && kind == step` for all of a protocol
@@ -126,13 +126,13 @@ type in a..b
          ^^ `type` is text, which has no order: there are ==, !=, in {…}, contains, ^= (begins with) and ~ (search)
 
 fields.x < abc
-         ^ `fields.x` is compared with what has no order: there are ==, !=, in {…}, contains, ^= (begins with) and ~ (search)
+         ^ `fields.x` is compared with a value that has no order: there are ==, !=, in {…}, contains, ^= (begins with) and ~ (search)
 
 peer contains 3
-     ^^^^^^^^ `peer` is no text and no list: there are ==, !=, <, <=, >, >= and in
+     ^^^^^^^^ `peer` is neither text nor a list: there are ==, !=, <, <=, >, >= and in
 
 time ~ 3
-     ^ `time` is no text and no list: there are ==, !=, <, <=, >, >= and in
+     ^ `time` is neither text nor a list: there are ==, !=, <, <=, >, >= and in
 
 peer in 7
         ^ expected a range such as `3..9` or a set such as `{1, 4, 9}` but found `7`
@@ -147,7 +147,7 @@ peer in 9..3
         ^^^^ the range `9..3` is empty: did you mean `3..9`?
 
 peer in 3..3
-        ^^^^ the range `3..3` is empty: `..` leaves its end out, `3..=3` takes it in
+        ^^^^ the range `3..3` is empty: `..` excludes its end, `3..=3` includes it
 
 peer in 3..
            ^ expected a value but found the end
@@ -162,7 +162,7 @@ any ~ ''
       ^^ expected what to search for but found `''`
 
 peer not in {1}
-     ^^^ `peer` cannot be followed by `not`: `not` stands before the whole condition, as in `not peer in …`
+     ^^^ `peer` cannot be followed by `not`: `not` must precede the whole condition, as in `not peer in …`
 
 type starts_with GET
      ^^^^^^^^^^^ expected `^=` but found `starts_with`
@@ -209,7 +209,7 @@ type == FIND*
             ^ unexpected character `*`: there are no wildcards, but `^=` (begins with) and `~` (contains, whatever the case)
 
 peer in [1]
-        ^ unexpected character `[`: a set stands in braces, as in `peer in {1, 4, 9}`
+        ^ unexpected character `[`: write a set in braces, as in `peer in {1, 4, 9}`
 
 type == GET_VALUE, type == VALUE
                  ^ expected `&&`, `||` or the end but found `,`

@@ -17,11 +17,11 @@ use crate::Kind;
 use crate::filter::Look;
 
 /// The number of handlers remembered. Only a merged run interleaves them.
-const HANDLERS: usize = 64;
+const MAX_HANDLERS: usize = 64;
 /// The maximum number of messages in flight remembered. Beyond that, the older half is forgotten.
-const MESSAGES: usize = 1 << 21;
+const MAX_MESSAGES: usize = 1 << 21;
 /// The message limit for real nodes, most of whose messages have no recorded outcome.
-const MESSAGES_REAL: usize = 100_000;
+const MAX_MESSAGES_REAL: usize = 100_000;
 
 /// The operation to which a message or a handler is attributed.
 #[derive(Clone, Copy, Debug)]
@@ -92,18 +92,18 @@ impl Attribution {
     /// Returns the operation of a sent record.
     pub(super) fn sent(&mut self, record: &(impl Look + ?Sized)) -> Option<OperationId> {
         let tag = self.handler_of(record.cause()).and_then(|handler| {
-            let is_foreign = |tag: &Tag| !tag.is_owned || tag.name.peer != Some(record.peer());
+            let is_inheritable = |tag: &Tag| !tag.is_owned || tag.name.peer != Some(record.peer());
             let mut announced = handler.announced.iter();
             let announced = announced.position(|(to, _)| record.other() == Some(*to));
             let announced = announced.map(|at| handler.announced.remove(at).1);
-            let inherited = handler.inherited.filter(is_foreign);
+            let inherited = handler.inherited.filter(is_inheritable);
             inherited.or(announced).or(handler.claimed)
         });
         self.messages.insert(record.seq(), tag);
         let limit = if self.is_real {
-            MESSAGES_REAL
+            MAX_MESSAGES_REAL
         } else {
-            MESSAGES
+            MAX_MESSAGES
         };
         if self.messages.len() > limit {
             self.messages = self.save().1.into_iter().skip(limit / 2).collect();
@@ -167,7 +167,7 @@ impl Attribution {
     #[inline]
     fn handler(&mut self, input: u64) -> &mut Handler {
         let at = self.position(input).unwrap_or_else(|| {
-            let oldest = self.handlers.remove(HANDLERS);
+            let oldest = self.handlers.remove(MAX_HANDLERS);
             let mut announced = oldest.map(|it| it.announced).unwrap_or_default();
             announced.clear();
             self.handlers.push_front(Handler {

@@ -68,7 +68,7 @@ impl Faults {
             }
             Some(Kind::Fault) if name == "freeze" => {
                 let end = match PeerText::parse(detail) {
-                    Some(PeerText::Paused(lasting)) => Some(now.time + lasting.as_secs_f64()),
+                    Some(PeerText::Paused(duration)) => Some(now.time + duration.as_secs_f64()),
                     _ => None,
                 };
                 self.begin(record, "paused", now, end, store);

@@ -134,7 +134,7 @@ fn find<'a>(record: &'a dyn Look, wanted: &str) -> Option<Raw<'a>> {
     let Some(mut json) = record.fields_json() else {
         return Some(Raw::Other);
     };
-    while !is_over(json) {
+    while !is_object_end(json) {
         match take_field(&mut json) {
             Some((name, raw)) if name == wanted => return Some(raw),
             Some(_) => {}
@@ -146,7 +146,7 @@ fn find<'a>(record: &'a dyn Look, wanted: &str) -> Option<Raw<'a>> {
 
 fn line_in_place(mut json: &str) -> Option<String> {
     let mut line = Vec::with_capacity(json.len() + SHORT_LIST);
-    while !is_over(json) {
+    while !is_object_end(json) {
         let (name, raw) = take_field(&mut json)?;
         let mut put = |text: &str| line.extend_from_slice(text.as_bytes());
         [name, "="].into_iter().for_each(&mut put);
@@ -182,7 +182,7 @@ fn items(numbers: &str) -> impl Iterator<Item = &[u8]> {
     items.filter(|digits| !digits.is_empty())
 }
 
-fn is_over(json: &str) -> bool {
+fn is_object_end(json: &str) -> bool {
     matches!(json, "}" | "{}")
 }
 

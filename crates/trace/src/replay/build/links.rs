@@ -41,7 +41,7 @@ impl Links {
     /// step would have had the same timestamp as its `up` record.
     pub(super) fn advance(&mut self, now: Cursor, store: &mut Store) {
         if self.restarted.is_some_and(|(_, up)| up.time < now.time) {
-            self.forget_restarted(store);
+            self.close_stale_contacts(store);
         }
     }
 
@@ -50,7 +50,7 @@ impl Links {
         let pair = |other: Peer| (LinkKind::Connection, me.min(other).0, me.max(other).0);
         match (record.which(), record.name(), record.other()) {
             (Some(Kind::Up), ..) => {
-                self.forget_restarted(store);
+                self.close_stale_contacts(store);
                 self.restarted = Some((me, now));
             }
             (Some(Kind::Down), ..) if store.is_real() => {
@@ -62,7 +62,7 @@ impl Links {
                 self.restarted.take_if(|(peer, _)| *peer == me);
             }
             (Some(Kind::Step), Some("admit" | "replace"), Some(other)) if !self.are_in_states => {
-                self.forget_restarted(store);
+                self.close_stale_contacts(store);
                 self.admitted = Some((me, other, now.time));
                 self.open((LinkKind::Contact, me.0, other.0), now, store);
             }
@@ -143,7 +143,7 @@ impl Links {
     }
 
     pub(super) fn finish(mut self, store: &mut Store) {
-        self.forget_restarted(store);
+        self.close_stale_contacts(store);
         let rest = self.open.into_values().chain(self.transfers.into_values());
         rest.for_each(|row| store.keep(row));
     }
@@ -179,7 +179,7 @@ impl Links {
         ended.for_each(|(_, row)| store.put(row.closed(now)));
     }
 
-    fn forget_restarted(&mut self, store: &mut Store) {
+    fn close_stale_contacts(&mut self, store: &mut Store) {
         if let Some((Peer(peer), up)) = self.restarted.take() {
             let own = (LinkKind::Contact, peer, 0)..=(LinkKind::Contact, peer, u32::MAX);
             let ended = self.open.extract_if(own, |_, _| true);

@@ -16,7 +16,7 @@ use crate::filter::Look;
 use crate::replay::tables::{Cursor, Progress, Row, rounded};
 
 /// The longest path of a Chord lookup that is listed.
-const PATH: usize = 64;
+const MAX_PATH: usize = 64;
 
 #[derive(Debug)]
 pub(super) struct Lookup {
@@ -99,10 +99,10 @@ impl Lookup {
 
     fn kademlia(&mut self, progress: &mut Progress, step: &Step<'_>) {
         let record = step.record;
-        let place = |peer: u32| progress.shortlist.iter().position(|own| *own == peer);
-        let about = record.other().and_then(|peer| place(peer.0));
+        let index_of = |peer: u32| progress.shortlist.iter().position(|own| *own == peer);
+        let peer_index = record.other().and_then(|peer| index_of(peer.0));
         if record.name() == Some("query") {
-            if let Some(at) = about.filter(|at| progress.states.get(*at..=*at).is_some()) {
+            if let Some(at) = peer_index.filter(|at| progress.states.get(*at..=*at).is_some()) {
                 progress.states.replace_range(at..=at, "w");
             }
             return;
@@ -110,9 +110,9 @@ impl Lookup {
         let Some(states) = text(record, "states") else {
             return;
         };
-        let hop = about.map_or(progress.hop, |at| self.depths[at]);
+        let hop = peer_index.map_or(progress.hop, |at| self.depths[at]);
         let shortlist = peers(record, "shortlist");
-        let depth = |peer: &u32| place(*peer).map_or(hop + 1, |at| self.depths[at]);
+        let depth = |peer: &u32| index_of(*peer).map_or(hop + 1, |at| self.depths[at]);
         self.depths = shortlist.iter().map(depth).collect();
         if record.name() == Some("answer") {
             progress.hop = progress.hop.max(hop);
@@ -120,7 +120,7 @@ impl Lookup {
         let closest = shortlist
             .first()
             .and_then(|peer| step.peers.key(Peer(*peer)));
-        progress.distance = closest.map(|key| bits(key.distance(self.target).high()));
+        progress.distance = closest.map(|key| log2_distance(key.distance(self.target).high()));
         (progress.shortlist, progress.states) = (shortlist, states);
     }
 
@@ -138,21 +138,21 @@ impl Lookup {
         progress.hop = hops.unwrap_or(progress.hop);
         if let Some(asked) = record.other() {
             progress.shortlist.insert(0, asked.0);
-            progress.shortlist.truncate(PATH);
+            progress.shortlist.truncate(MAX_PATH);
             progress.states.insert(0, 'w');
-            progress.states.truncate(PATH);
+            progress.states.truncate(MAX_PATH);
         }
         if let Some(key) = step.peers.key(record.other().unwrap_or(record.peer())) {
             // Chord approaches clockwise, and its last hop passes the key.
             let ahead = self.target.high().wrapping_sub(key.high());
-            let distance = bits(ahead);
+            let distance = log2_distance(ahead);
             progress.distance = Some(progress.distance.map_or(distance, |old| old.min(distance)));
         }
     }
 }
 
 /// Returns the binary logarithm of a 256-bit distance, given its highest 64 bits.
-fn bits(high: u64) -> f64 {
+fn log2_distance(high: u64) -> f64 {
     match high {
         0 => 0.0,
         high => rounded((high as f64).log2() + 192.0, 1e2),

@@ -31,7 +31,7 @@ const LONGEST_LABEL: usize = 200;
 pub(super) struct Messages {
     is_real: bool,
     /// Whether a selected message arrived whose sending is not recorded.
-    has_unsent: bool,
+    has_unmatched_arrival: bool,
     /// The messages in flight and those in `ended`, by their sent record.
     rows: FxHashMap<u64, Box<Row<Message>>>,
     /// The sent records of the remembered messages that have ended, oldest first.
@@ -41,19 +41,19 @@ pub(super) struct Messages {
     /// The record of the latest start of a peer.
     start: Option<u64>,
     /// The messages that this peer sent as it started, before it could declare its label templates.
-    first_sent: Vec<(u64, fields::Unparsed)>,
+    sent_at_startup: Vec<(u64, fields::Unparsed)>,
 }
 
 impl Messages {
     pub(super) fn new(is_real: bool) -> Self {
         Self {
             is_real,
-            has_unsent: false,
+            has_unmatched_arrival: false,
             rows: FxHashMap::default(),
             ended: BinaryHeap::new(),
             templates: BTreeMap::new(),
             start: None,
-            first_sent: Vec::new(),
+            sent_at_startup: Vec::new(),
         }
     }
 
@@ -63,17 +63,17 @@ impl Messages {
 
     pub(super) fn peer_starts(&mut self, record: u64) {
         self.start = Some(record);
-        self.first_sent.clear();
+        self.sent_at_startup.clear();
     }
 
     pub(super) fn set_label(&mut self, r#type: &str, template: String, store: &mut Store) {
-        for (id, sent) in std::mem::take(&mut self.first_sent) {
+        for (id, sent) in std::mem::take(&mut self.sent_at_startup) {
             match self.rows.get_mut(&id) {
                 Some(row) if row.r#type == r#type => {
                     row.label = Some(filled(&template, &sent.parse()));
                     store.show(&**row);
                 }
-                _ => self.first_sent.push((id, sent)),
+                _ => self.sent_at_startup.push((id, sent)),
             }
         }
         self.templates.insert(r#type.to_owned(), template);
@@ -94,7 +94,7 @@ impl Messages {
         (row.cause, row.operation) = (record.cause(), operation);
         row.label = self.label(record);
         if row.label.is_none() && row.cause.is_some() && row.cause == self.start {
-            self.first_sent
+            self.sent_at_startup
                 .push((now.record, fields::Unparsed::new(record)));
         }
         if self.is_real {
@@ -119,27 +119,28 @@ impl Messages {
         }
         let row = &mut **self.rows.get_mut(&sent)?;
         if row.fate == Fate::InFlight {
-            settle(row, record, now);
+            set_outcome(row, record, now);
             store.show(row);
             return Some(row);
         }
         let mut copy = row.clone();
         (copy.id, copy.duplicate) = (now.record, true);
-        settle(&mut copy, record, now);
+        set_outcome(&mut copy, record, now);
         store.put(copy);
         None
     }
 
     /// Takes the outcome of a message whose sending is not recorded.
-    pub(super) fn arrived_unsent(&mut self, record: &dyn Look, now: Cursor, store: &mut Store) {
-        self.has_unsent |= !store.is_before(now.time) && !store.is_after(now.time - NOMINAL);
+    pub(super) fn arrived_unmatched(&mut self, record: &dyn Look, now: Cursor, store: &mut Store) {
+        self.has_unmatched_arrival |=
+            !store.is_before(now.time) && !store.is_after(now.time - NOMINAL);
         let start = Cursor::new((now.time - NOMINAL).max(0.0), Some(now.record));
         let mut row = Row::open(start, message(record));
         row.label = self.label(record);
         if record.which() == Some(Kind::Received) {
             (row.from, row.to) = (row.to, row.from);
         }
-        settle(&mut row, record, now);
+        set_outcome(&mut row, record, now);
         store.put(row);
     }
 
@@ -150,7 +151,7 @@ impl Messages {
         rest.sort_unstable_by_key(|(sent, _)| *sent);
         rest.into_iter().for_each(|(_, row)| store.keep(*row));
         let mut rows = store.replay.messages.iter();
-        self.is_real && (self.has_unsent || rows.any(|row| row.fate == Fate::InFlight))
+        self.is_real && (self.has_unmatched_arrival || rows.any(|row| row.fate == Fate::InFlight))
     }
 
     /// Remembers that a message has ended, and evicts the oldest ended one if there are too many.
@@ -202,7 +203,7 @@ fn brief(value: &Value) -> String {
 }
 
 /// Ends a message's row with its delivery outcome.
-fn settle(row: &mut Row<Message>, outcome: &dyn Look, now: Cursor) {
+fn set_outcome(row: &mut Row<Message>, outcome: &dyn Look, now: Cursor) {
     row.close(now);
     (row.fate, row.reason) = if outcome.which() == Some(Kind::Dropped) {
         let mut reasons = DropCause::ALL.into_iter().map(DropCause::name);

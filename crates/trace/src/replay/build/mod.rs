@@ -282,7 +282,7 @@ impl Builder {
         }
         if self.wants(record, None) {
             self.messages
-                .arrived_unsent(record, self.now, &mut self.store);
+                .arrived_unmatched(record, self.now, &mut self.store);
         }
         self.observe_message(record);
     }
@@ -356,14 +356,14 @@ impl Builder {
         let operation = self.attribution.other(record, kind, name);
         let is_wanted = self.wants(record, operation);
         self.step(record, name, is_wanted);
-        let says = self.note_classifier.observe(kind, record);
+        let has_sentence = self.note_classifier.observe(kind, record);
         if kind == Kind::Step && !is_wanted {
             return;
         }
         let is_single_operation = self.selection.operation.is_some();
         let note = self
             .note_classifier
-            .kind(record, says, is_restart, is_single_operation);
+            .kind(record, has_sentence, is_restart, is_single_operation);
         if let Some(note) = note.filter(|note| is_wanted || note.is_always_shown()) {
             let operation = || operation.map(|name| self.operation_ids.text(name));
             self.notes

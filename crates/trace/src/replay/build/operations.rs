@@ -75,7 +75,7 @@ impl Operations {
         if let Some(tracked) = self.tracked.get_mut(&name) {
             // Expiry is also checked here, so that a simulation's rows do not depend on the time of
             // a sweep.
-            if store.is_real() || !tracked.is_over(step.now, false) {
+            if store.is_real() || !tracked.has_expired(step.now, false) {
                 return tracked.advance(step, store);
             }
             if let Some(tracked) = self.remove(name) {
@@ -137,7 +137,10 @@ impl Operations {
         if self.begun.is_multiple_of(SWEEP) {
             let is_real = store.is_real();
             #[allow(clippy::disallowed_methods, reason = "the store sorts its rows")]
-            for (name, tracked) in self.tracked.extract_if(|_, it| it.is_over(now, is_real)) {
+            for (name, tracked) in self
+                .tracked
+                .extract_if(|_, it| it.has_expired(now, is_real))
+            {
                 self.operation_ids.remove(&name);
                 tracked.keep(store);
             }
@@ -205,7 +208,7 @@ impl Tracked {
         }
     }
 
-    fn is_over(&self, now: Cursor, is_real: bool) -> bool {
+    fn has_expired(&self, now: Cursor, is_real: bool) -> bool {
         self.row.end.is_some() && is_idle(self.last, now, is_real)
     }
 
@@ -219,8 +222,8 @@ impl Tracked {
         if let Some(lookup) = &mut self.lookup {
             lookup.advance(&self.row.name, step, store);
         }
-        let has_aim = self.aim.is_some() && record.name() == self.aim.as_deref();
-        self.is_done = has_aim
+        let reached_aim = self.aim.is_some() && record.name() == self.aim.as_deref();
+        self.is_done = reached_aim
             || record
                 .name()
                 .is_some_and(|name| FINAL_STEPS.contains(&name));
@@ -232,7 +235,7 @@ impl Tracked {
             self.end(self.result(record), step.now, store);
         }
         // An operation that reached its aim goes on: a candidate that won now leads.
-        self.is_done && !has_aim
+        self.is_done && !reached_aim
     }
 
     /// Returns the result that the operation has if `last` is its final record.

@@ -44,7 +44,8 @@ impl Timers {
         self.instants.push_back(now);
     }
 
-    /// Prepends earlier inputs, restored from the index. Returns whether the buffer is full.
+    /// Prepends earlier inputs, restored from the index. Returns whether the buffer filled up
+    /// before all were added.
     pub(super) fn prepend(&mut self, inputs: Vec<Cursor>) -> bool {
         self.instants.reserve_exact(INSTANTS - self.instants.len());
         for input in inputs.into_iter().rev() {

@@ -134,9 +134,9 @@ impl<'a> Grid<'a> {
             let mut before = None;
             for (column, index) in columns.iter().enumerate() {
                 let cell = index.map_or(before, |index| row.get(&index).copied());
-                if let Some(cell) = cell {
+                if let Some(cell @ (label, _)) = cell {
                     self.cell((left(column), top), size, cell, panel.svg);
-                    let label = if index.is_some() { cell.0 } else { "…" };
+                    let label = if index.is_some() { label } else { "…" };
                     panel
                         .svg
                         .text((left(column) + size.0 / 2.0, top + 15.0), label, font);
@@ -158,8 +158,8 @@ impl<'a> Grid<'a> {
     }
 
     fn strips(&self, panel: &mut Panel<'_>) {
-        let every = self.indices.len().div_ceil(MAX_STRIP_CELLS).max(1);
-        let indices: Vec<&u64> = self.indices.iter().step_by(every).collect();
+        let stride = self.indices.len().div_ceil(MAX_STRIP_CELLS).max(1);
+        let indices: Vec<&u64> = self.indices.iter().step_by(stride).collect();
         let pitch = ((WIDTH - INDENT - 36.0) / indices.len() as f64).min(24.0);
         let height = if self.rows.len() > MAX_SIDE_BY_SIDE {
             9.0
@@ -181,7 +181,10 @@ impl<'a> Grid<'a> {
                 "#f3f5f8",
                 Pen::NONE,
             );
-            let style = |index: &u64| row.get(index).map(|cell| (self.fill(cell.0), cell.1));
+            let style = |index: &u64| {
+                row.get(index)
+                    .map(|&(label, is_solid)| (self.fill(label), is_solid))
+            };
             for stretch in indices.chunk_by(|a, b| style(a) == style(b)) {
                 let width = pitch * stretch.len() as f64;
                 if let Some(cell) = row.get(stretch[0]) {

@@ -76,10 +76,10 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     // Without an author's caption, use a swarm's peer counts (`role_counts`), or else a generated
     // caption (`story`).
     let story = replay.story();
-    let alone = replay.operations.len() == 1;
+    let is_single_operation = replay.operations.len() == 1;
     let mut sentence = story.iter().filter(|it| it.is_active(scene.frame.cursor));
     let sentence = sentence
-        .rfind(|it| it.operation.is_none() || alone)
+        .rfind(|it| it.operation.is_none() || is_single_operation)
         .map(|it| &it.text);
     let caption = scene.frame.captions.last().map(|it| &it.text);
     let role_counts = scene.frame.role_counts();

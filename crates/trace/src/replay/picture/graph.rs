@@ -54,14 +54,14 @@ pub(super) fn draw(scene: &Scene<'_>, is_main: bool, svg: &mut Svg) -> f64 {
         }
     }
     graphs.retain(|_, graph| !graph.nodes.is_empty());
-    let room = WIDTH / graphs.len().min(2) as f64;
+    let max_width = WIDTH / graphs.len().min(2) as f64;
     let mut bottom = TOP;
-    let parts = Vec::from_iter(graphs.values().take(2).map(|graph| graph.draw(room)));
+    let parts = Vec::from_iter(graphs.values().take(2).map(|graph| graph.draw(max_width)));
     let scales = parts.iter().map(|(part, height)| {
-        (room / part.space.width).min(if is_main && *height < 500.0 { 1.4 } else { 1.0 })
+        (max_width / part.space.width).min(if is_main && *height < 500.0 { 1.4 } else { 1.0 })
     });
     let (scale, _) = range(scales);
-    for (((name, graph), (part, height)), left) in graphs.iter().zip(parts).zip([0.0, room]) {
+    for (((name, graph), (part, height)), left) in graphs.iter().zip(parts).zip([0.0, max_width]) {
         let remark = if graph.is_partial {
             " (the latest part)"
         } else {
@@ -70,10 +70,10 @@ pub(super) fn draw(scene: &Scene<'_>, is_main: bool, svg: &mut Svg) -> f64 {
         svg.text(
             (left + 20.0, TOP + 20.0),
             &format!("{name}{remark}"),
-            HEADING.within(room - 40.0),
+            HEADING.within(max_width - 40.0),
         );
         let corner = (
-            left + (room - scale * part.space.width) / 2.0,
+            left + (max_width - scale * part.space.width) / 2.0,
             TOP + 26.0 - scale * TOP,
         );
         svg.append(&part, corner, scale);
@@ -115,7 +115,9 @@ impl<'a> Graph<'a> {
     }
 
     fn label(&self, node: Node<'a>) -> &'a str {
-        self.nodes[&node].0.unwrap_or(node.1)
+        let (_, name) = node;
+        let (label, _) = self.nodes[&node];
+        label.unwrap_or(name)
     }
 
     fn size(&self, node: Node<'a>) -> Point {
@@ -124,10 +126,10 @@ impl<'a> Graph<'a> {
     }
 
     /// Returns the picture, as wide as it needs to be, and its lower edge.
-    fn draw(&self, room: f64) -> (Svg, f64) {
+    fn draw(&self, max_width: f64) -> (Svg, f64) {
         let sizes = self.nodes.keys().map(|node| self.size(*node));
         let size = sizes.fold((0.0, 0.0), |a, b| (b.0.max(a.0), b.1.max(a.1)));
-        let mut places = self.layout(size, room - size.0 - 40.0);
+        let mut places = self.layout(size, max_width - size.0 - 40.0);
         let (left, right) = range(places.values().map(|at| at.0));
         let (top, bottom) = range(places.values().map(|at| at.1));
         let mut svg = Svg::new((right - left + size.0 + 40.0).max(400.0));
@@ -165,7 +167,7 @@ impl<'a> Graph<'a> {
             let has_reverse = self
                 .edges
                 .keys()
-                .any(|edge| (edge.1, edge.0) == (source, target));
+                .any(|&(tail, head, _)| (head, tail) == (source, target));
             let is_between =
                 |at: &&Point| distance(from, **at) + distance(**at, to) < distance(from, to) + 1.0;
             let is_blocked = places.values().filter(is_between).count() > 2;
@@ -210,12 +212,12 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Places nodes of at most `size`. Layers run down, or right if that suits `room` better.
-    fn layout(&self, size: Point, room: f64) -> Places<'a> {
+    /// Places nodes of at most `size`. Layers run down, or right if that suits `max_width` better.
+    fn layout(&self, size: Point, max_width: f64) -> Places<'a> {
         let label = self
             .edges
             .keys()
-            .map(|edge| TEXT.extent(edge.2).0)
+            .map(|&(_, _, text)| TEXT.extent(text).0)
             .fold(0.0, f64::max);
         let Some(mut places) = self.layers() else {
             let count = self.nodes.len() as f64;
@@ -237,8 +239,8 @@ impl<'a> Graph<'a> {
         let along = size.0 + label + 24.0;
         let is_sideways = (layers > columns
             || (layers > 0.0 && !self.branches())
-            || columns * across > 1.2 * room)
-            && layers * along < (1.4 * room).max(columns * across);
+            || columns * across > 1.2 * max_width)
+            && layers * along < (1.4 * max_width).max(columns * across);
         let gap = if layers > 8.0 && label == 0.0 {
             18.0
         } else {
@@ -247,7 +249,7 @@ impl<'a> Graph<'a> {
         for (x, y) in places.values_mut() {
             (*x, *y) = if is_sideways {
                 (
-                    *y * (0.65 * room / layers).clamp(along, along + 120.0),
+                    *y * (0.65 * max_width / layers).clamp(along, along + 120.0),
                     *x * (size.1 + 14.0),
                 )
             } else {
@@ -259,7 +261,10 @@ impl<'a> Graph<'a> {
 
     /// Returns the edges that decide the layout: all but loops, as a root is often its own parent.
     fn links(&self) -> impl Iterator<Item = (Node<'a>, Node<'a>)> {
-        let ends = self.edges.keys().map(|edge| (edge.0, edge.1));
+        let ends = self
+            .edges
+            .keys()
+            .map(|&(source, target, _)| (source, target));
         ends.filter(|(source, target)| source != target)
     }
 
@@ -296,8 +301,8 @@ impl<'a> Graph<'a> {
             let layer = || {
                 depths
                     .iter()
-                    .filter(|other| other.1 == depth)
-                    .map(|other| other.0)
+                    .filter(|&(_, other_depth)| other_depth == depth)
+                    .map(|(other, _)| other)
             };
             let column = layer().position(|other| other == node)? as f64;
             places.insert(

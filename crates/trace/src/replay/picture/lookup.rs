@@ -23,8 +23,8 @@ pub(super) const STATES: [(char, &str, &str); 5] = [
 
 /// Returns the colour of the state that has this letter in `STATES`.
 pub(super) fn colour_of(letter: char) -> &'static str {
-    let state = STATES.iter().find(|state| state.0 == letter);
-    state.map_or(NEUTRAL, |state| state.2)
+    let state = STATES.iter().find(|(known, ..)| *known == letter);
+    state.map_or(NEUTRAL, |&(.., colour)| colour)
 }
 
 pub(super) struct Lookup<'a> {

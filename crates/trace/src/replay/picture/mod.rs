@@ -138,14 +138,14 @@ impl<'a> Palette<'a> {
 /// with, which is drawn neutral, and then by appearance.
 fn roles(replay: &Replay) -> Vec<&str> {
     let mut fields = BTreeMap::new();
-    let mut starters = BTreeMap::new();
+    let mut initial_counts = BTreeMap::new();
     let mut all = Vec::new();
     for state in &replay.states {
         let StateValue::Role(role) = &state.value else {
             continue;
         };
         let first = fields.entry(state.peer).or_insert_with(|| {
-            *starters.entry(role.as_str()).or_insert(0_usize) += 1;
+            *initial_counts.entry(role.as_str()).or_insert(0_usize) += 1;
             &state.field
         });
         if **first == state.field {
@@ -153,8 +153,10 @@ fn roles(replay: &Replay) -> Vec<&str> {
         }
     }
     let all = distinct(all.into_iter());
-    let usual = all.iter().min_by_key(|role| Reverse(starters.get(*role)));
-    distinct(usual.into_iter().chain(&all).copied())
+    let most_common = all
+        .iter()
+        .min_by_key(|role| Reverse(initial_counts.get(*role)));
+    distinct(most_common.into_iter().chain(&all).copied())
 }
 
 /// Returns each word once, in the order of first appearance.

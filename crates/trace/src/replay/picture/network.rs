@@ -141,11 +141,11 @@ fn sides(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
 
 /// Writes each peer's side on its outer rim, where no message passes.
 fn side_numbers(scene: &Scene<'_>, svg: &mut Svg) {
-    let away = 0.8 * scene.radius + 3.0;
+    let offset = 0.8 * scene.radius + 3.0;
     let font = Font::new(11.0).colour("white").bold().middle();
     for (index, places) in each_side(scene).filter(|_| scene.radius >= 12.0) {
         for (x, y) in places {
-            let (x, y) = (x + away.copysign(x - scene.centre.0), y - away);
+            let (x, y) = (x + offset.copysign(x - scene.centre.0), y - offset);
             svg.circle((x, y), 8.0, BAD, Pen::new("white", 1.0));
             svg.text((x, y + 4.0), &(index + 1).to_string(), font);
         }
@@ -165,7 +165,7 @@ fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
         return transfers(scene, svg, legend);
     }
     let mut pairs = Vec::from_iter(scene.frame.links.iter().map(|link| (link.from, link.to)));
-    for (id, view) in scene.peers.iter().filter(|it| !it.1.is("down")) {
+    for (id, view) in scene.peers.iter().filter(|(_, view)| !view.is("down")) {
         pairs.extend(view.contacts().map(|to| (*id, to)));
     }
     lines(scene, pairs, "", svg, legend);
@@ -174,7 +174,7 @@ fn links(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
 fn transfers(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
     let all = scene.frame.links.iter();
     let all = Vec::from_iter(all.filter_map(|link| Some((link.from, link.to, link.rate?))));
-    let Some(fastest) = all.iter().map(|it| it.2).reduce(f64::max) else {
+    let Some(fastest) = all.iter().map(|&(.., rate)| rate).reduce(f64::max) else {
         return;
     };
     for &(from, to, rate) in sample(&all, MAX_TRANSFERS) {

@@ -50,13 +50,13 @@ pub(super) fn groups(
         // The name is placed where the outline is farthest from the other peers.
         let others = scene.peers.iter().filter(|(id, _)| !members.contains(id));
         let others: Vec<Point> = others.map(|(_, view)| view.at).collect();
-        let room = |at: &&Point| {
+        let clearance = |at: &&Point| {
             others
                 .iter()
                 .map(|other| distance(**at, *other) as u64)
                 .min()
         };
-        let Some(at) = outline.iter().max_by_key(room) else {
+        let Some(at) = outline.iter().max_by_key(clearance) else {
             continue;
         };
         if others.iter().any(|other| encloses(&outline, *other)) {
@@ -127,7 +127,10 @@ pub(super) fn edges(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEnt
             .get(index)
             .copied()
             .unwrap_or(colours::strong(index + 5));
-        let is_alike = kinds.keys().take(index).any(|other| other.0 == *is_dashed);
+        let needs_symbol = kinds
+            .keys()
+            .take(index)
+            .any(|(dashed, _)| dashed == is_dashed);
         let pen = match pairs.len() {
             ..=24 => Pen::new(colour, 1.8),
             25..=100 => Pen::new(colour, if *is_dashed { 0.8 } else { 1.2 }),
@@ -165,7 +168,7 @@ pub(super) fn edges(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEnt
             } else {
                 svg.arrow(towards(to, on_curve([from, middle, to], 0.9), 9.0), to, pen);
             }
-            if is_alike {
+            if needs_symbol {
                 svg.label(
                     SYMBOLS[index],
                     &[((middle.0, middle.1 + 4.0), TEXT.middle().colour(colour))],
@@ -178,7 +181,7 @@ pub(super) fn edges(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEnt
             "arrows"
         }
         .to_owned();
-        if is_alike {
+        if needs_symbol {
             text += &format!(" with {}", SYMBOLS[index]);
         }
         if pairs.len() > max {

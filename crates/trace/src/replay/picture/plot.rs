@@ -79,8 +79,8 @@ fn curve(scene: &Scene<'_>, rows: &[&Row<Drawing>]) -> Vec<Point> {
             value += slope * (time - before);
             points.push((time, value));
         }
-        for (_, step, bend) in instant {
-            (value, slope) = (value + step, slope + bend);
+        for (_, step, slope_change) in instant {
+            (value, slope) = (value + step, slope + slope_change);
         }
         points.push((time, value));
     }

@@ -176,7 +176,7 @@ impl<'a> PeerView<'a> {
                 let held = labels
                     .iter()
                     .zip(solid)
-                    .filter(|it| *it.1 && !it.0.is_empty());
+                    .filter(|&(label, is_solid)| *is_solid && !label.is_empty());
                 Some(held.count() as f64 / labels.len().max(1) as f64)
             }
             _ => None,

@@ -63,7 +63,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     let width = (WIDTH - 30.0) / bands;
     let pitch = height / rows as f64;
     let size = (width - INDENT - MARK, pitch * 0.85);
-    let named = if pitch < 12.0 {
+    let label_interval = if pitch < 12.0 {
         (30.0 / pitch) as usize
     } else {
         1
@@ -77,7 +77,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         let row = index % rows;
         let x = 10.0 + INDENT + width * band as f64;
         let y = TOP + 8.0 + pitch * row as f64;
-        if row.is_multiple_of(named) {
+        if row.is_multiple_of(label_interval) {
             svg.text((x - 4.0, y + size.1 / 2.0 + 4.0), view.label, font);
         }
         strip(view, (x, y), size, svg);

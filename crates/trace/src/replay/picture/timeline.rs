@@ -203,9 +203,9 @@ impl<'a> Timeline<'a> {
             .chain(replay.notes.iter().filter_map(|note| note.cause))
             .collect();
         for timer in &replay.timers {
-            if let Some(fired) = timer.end.zip(timer.end_record)
-                && fired.0 <= replay.end
-                && (replay.source == Source::Counterexample || causes.contains(&fired.1))
+            if let Some(fired @ (time, record)) = timer.end.zip(timer.end_record)
+                && time <= replay.end
+                && (replay.source == Source::Counterexample || causes.contains(&record))
             {
                 let text = format!("p{}'s timer {} fires", timer.peer, timer.name);
                 self.add(fired, Some(timer.peer), Mark::Timer, &text);

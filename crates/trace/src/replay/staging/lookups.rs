@@ -42,9 +42,14 @@ impl Replay {
         let mut lookups = Vec::from_iter(lookups.filter(|it| it.is_kademlia()));
         lookups.sort_by_key(|it| {
             let is = |job| it.operation.job == Some(job);
-            let is_cut = it.operation.start < self.start || it.operation.end.is_none();
+            let is_incomplete = it.operation.start < self.start || it.operation.end.is_none();
             let hops = it.steps.last().map(|step| step.hop);
-            (is(Job::Maintenance), is(Job::Join), is_cut, Reverse(hops))
+            (
+                is(Job::Maintenance),
+                is(Job::Join),
+                is_incomplete,
+                Reverse(hops),
+            )
         });
         lookups.truncate(FEATURED);
         lookups
@@ -105,7 +110,8 @@ impl<'a> Lookup<'a> {
     /// paths is not sorted.
     pub(super) fn closest(&self, step: &Progress, states: &str) -> Option<u32> {
         let listed = step.shortlist.iter().zip(step.states.chars());
-        self.closest_of(listed.filter(|it| states.contains(it.1)).map(|it| *it.0))
+        let matching = listed.filter(|(_, state)| states.contains(*state));
+        self.closest_of(matching.map(|(peer, _)| *peer))
     }
 
     pub(super) fn closest_of(&self, peers: impl Iterator<Item = u32>) -> Option<u32> {

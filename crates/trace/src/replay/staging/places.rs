@@ -140,7 +140,8 @@ impl<'a> Placer<'a> {
         turns.sort_by(|a, b| a.0.total_cmp(&b.0));
         let drawn = spread(&Vec::from_iter(turns.iter().map(|it| it.0)), self.gap);
         let pairs = turns.iter().zip(drawn);
-        let pairs = BTreeMap::from_iter(pairs.map(|(it, drawn)| (it.1, (it.0, rounded(drawn)))));
+        let pairs =
+            BTreeMap::from_iter(pairs.map(|(&(turn, peer), drawn)| (peer, (turn, rounded(drawn)))));
         let is_inside = |peer: &&Peer| !pairs.contains_key(&peer.id);
         let inside = self.peers.iter().filter(is_inside).count() as f64;
         let mut index = -1.0;

@@ -16,9 +16,9 @@ use crate::replay::tables::{
 use crate::sentence::joined;
 
 /// The maximum number of instants with faults, and of failed downloads, that get a caption.
-const FAULTS: usize = 3;
+const MAX_FAULTS: usize = 3;
 /// The maximum number of peers that a caption names.
-const NAMED: usize = 4;
+const MAX_NAMED: usize = 4;
 
 /// A caption of the whole run, or of one operation.
 #[derive(Clone, Debug, PartialEq)]
@@ -61,9 +61,9 @@ impl Replay {
                 .steps
                 .iter()
                 .skip_while(|it| lookup.closest(it, ALIVE) != closest);
-            let lasting =
+            let interval =
                 steps.find_map(|it| Some((it.start, it.end.filter(|end| *end > it.start)?)));
-            lasting.unwrap_or((lookup.operation.start, lookup.operation.start))
+            interval.unwrap_or((lookup.operation.start, lookup.operation.start))
         };
         Some(Suggestion {
             // At 30 % of the interval, messages are visibly in flight, whether it spans a one-way
@@ -128,7 +128,7 @@ impl Replay {
         }
         let faults = self.faults.iter().filter(|it| !it.planned);
         let faults = Vec::from_iter(faults.filter(|it| it.start >= self.start));
-        for faults in faults.chunk_by(|a, b| a.start == b.start).take(FAULTS) {
+        for faults in faults.chunk_by(|a, b| a.start == b.start).take(MAX_FAULTS) {
             let first = faults[0].text.trim_end_matches('.');
             let text = match faults.len() - 1 {
                 0 => format!("Fault: {first}."),
@@ -147,7 +147,7 @@ impl Replay {
                 format!("The download of p{} fails: {why}.", it.peer),
             ))
         });
-        texts.extend(failures.take(FAULTS));
+        texts.extend(failures.take(MAX_FAULTS));
         texts
     }
 
@@ -319,9 +319,9 @@ fn bytes(link: &Row<Link>) -> f64 {
 
 /// Returns "p1, p2 and p4", or "p1, p2, p4 and 9 others".
 fn listed(peers: &[u32]) -> String {
-    let mut names = Vec::from_iter(peers.iter().take(NAMED).map(|peer| format!("p{peer}")));
-    if peers.len() > NAMED {
-        names[NAMED - 1] = counted(peers.len() + 1 - NAMED, "other");
+    let mut names = Vec::from_iter(peers.iter().take(MAX_NAMED).map(|peer| format!("p{peer}")));
+    if peers.len() > MAX_NAMED {
+        names[MAX_NAMED - 1] = counted(peers.len() + 1 - MAX_NAMED, "other");
     }
     joined(&names)
 }

@@ -223,8 +223,8 @@ impl<'a> Tree<'a> {
     /// Adds the subtree of the keys that begin with `depth` bits of `prefix`, `forks` from the
     /// root. Returns its root, or `None` if it has neither a peer nor the key.
     fn unfold(&mut self, prefix: u32, depth: u32, forks: f64) -> Option<Point> {
-        let first = self.peers.partition_point(|it| it.0 < prefix);
-        let count = self.peers[first..].partition_point(|it| shared(it.0, prefix) >= depth);
+        let first = self.peers.partition_point(|&(key, _)| key < prefix);
+        let count = self.peers[first..].partition_point(|&(key, _)| shared(key, prefix) >= depth);
         let [has_owner, has_key] =
             [self.owner, self.lookup.target()].map(|it| shared(it, prefix) >= depth);
         // A join looks up the initiator's own key, which must not be counted twice.
@@ -243,7 +243,7 @@ impl<'a> Tree<'a> {
         }
         let halves = [prefix, prefix | 1 << (31 - depth)];
         let is_taken = |half: &u32| {
-            let keys = self.peers[first..first + count].iter().map(|it| it.0);
+            let keys = self.peers[first..first + count].iter().map(|&(key, _)| key);
             keys.chain([self.lookup.target()])
                 .any(|key| shared(key, *half) > depth)
         };
@@ -317,7 +317,7 @@ impl<'a> Tree<'a> {
                 .iter()
                 .flat_map(|leaf| &self.peers[leaf.peers.clone()]);
             let all = peers.clone().count();
-            let count = peers.filter(|it| known.contains(&it.1)).count();
+            let count = peers.filter(|(_, id)| known.contains(id)).count();
             let text = match bucket(&leaves[0]) {
                 Some(bits) if self.is_complete => format!("bucket {bits}: {count} of {all}"),
                 Some(bits) => format!("bucket {bits}: {count}"),

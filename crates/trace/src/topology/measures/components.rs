@@ -39,7 +39,7 @@ impl Components {
 
     /// Removes a node, which must have no neighbours left.
     pub(super) fn down(&mut self, node: usize) {
-        self.leave(self.labels[node], 1);
+        self.shrink(self.labels[node], 1);
     }
 
     /// Merges the components of two nodes that have become neighbours.
@@ -66,16 +66,16 @@ impl Components {
                 }
             }
         }
-        self.leave(smaller, moved.len());
+        self.shrink(smaller, moved.len());
         self.sizes[larger as usize] += moved.len() as u32;
     }
 
     /// Splits the component if needed, after two nodes without a common neighbour have separated.
     pub(super) fn separate(&mut self, links: &Links, one: usize, other: usize) {
         let mut sides = [vec![one], vec![other]];
-        if let Some(ended) = self.search(links, &mut sides) {
-            self.leave(self.labels[one], sides[ended].len());
-            self.add_component(&sides[ended]);
+        if let Some(exhausted) = self.search(links, &mut sides) {
+            self.shrink(self.labels[one], sides[exhausted].len());
+            self.add_component(&sides[exhausted]);
         }
         sides
             .iter()
@@ -125,7 +125,7 @@ impl Components {
         nodes.iter().for_each(|node| self.labels[*node] = label);
     }
 
-    fn leave(&mut self, label: u32, nodes: usize) {
+    fn shrink(&mut self, label: u32, nodes: usize) {
         self.sizes[label as usize] -= nodes as u32;
         if self.sizes[label as usize] == 0 {
             self.free.push(label);

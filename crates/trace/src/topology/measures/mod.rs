@@ -140,7 +140,7 @@ impl Measured {
             Change::Up(peer) => self.up(peer),
             Change::Down(peer, _) => self.down(peer),
             Change::Resumed(peer, _) if self.kind == Link::Contact => {
-                self.forget(peer);
+                self.remove_outgoing(peer);
                 topology.peers()[peer.index()]
                     .contacts
                     .iter()
@@ -206,7 +206,7 @@ impl Measured {
 
     fn down(&mut self, peer: Peer) {
         if self.kind == Link::Contact {
-            self.forget(peer);
+            self.remove_outgoing(peer);
         }
         if !self.is_up(peer) {
             return;
@@ -226,7 +226,7 @@ impl Measured {
     }
 
     /// Removes all links that begin at `peer`.
-    fn forget(&mut self, peer: Peer) {
+    fn remove_outgoing(&mut self, peer: Peer) {
         let active = if self.is_up(peer) {
             self.links.at(peer)
         } else {

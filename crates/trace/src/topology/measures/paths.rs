@@ -84,7 +84,7 @@ impl Paths {
         if let Some(last) = last.filter(|last| {
             self.sources.len() == self.max_sources && self.others.first() < Some(last)
         }) {
-            self.leave(last);
+            self.remove_source(last);
             self.others.insert(last);
         }
         self.fill();
@@ -93,7 +93,7 @@ impl Paths {
     pub(super) fn down(&mut self, node: usize) {
         let node = (sampling_rank(Peer(node as u32)), node);
         if !self.others.remove(&node) {
-            self.leave(node);
+            self.remove_source(node);
             self.fill();
         }
     }
@@ -137,7 +137,7 @@ impl Paths {
         }
     }
 
-    fn leave(&mut self, source: (u64, usize)) {
+    fn remove_source(&mut self, source: (u64, usize)) {
         if let Some(bit) = self.sources.remove(&source) {
             self.sets[bit / SOURCES_PER_SET].toggle(source.1, bit % SOURCES_PER_SET);
             self.free.push(bit);
@@ -259,13 +259,13 @@ impl Reached {
         (1..self.pairs.len())
             .for_each(|depth| hops.add(depth, self.pairs[depth] - self.pairs[depth - 1]));
         if self.pairs.len() > KEPT_DEPTHS && self.pairs[KEPT_DEPTHS] > self.pairs[KEPT_DEPTHS - 1] {
-            self.search_on(links, queue, &mut hops);
+            self.search_deeper(links, queue, &mut hops);
         }
         hops
     }
 
     /// Continues the search from the deepest kept depth until no new node is reached.
-    fn search_on(&self, links: &Links, queue: &mut Queue, hops: &mut Hops) {
+    fn search_deeper(&self, links: &Links, queue: &mut Queue, hops: &mut Hops) {
         let mut sets = self.depths[KEPT_DEPTHS].clone();
         let mut grown: Vec<usize> = (0..sets.len())
             .filter(|node| sets[*node] != self.depths[KEPT_DEPTHS - 1][*node])

@@ -49,7 +49,7 @@ pub struct Indexer {
     /// The lowest number that the next record may have.
     next: u64,
     /// The number of records since the last keyframe.
-    unsaved: u64,
+    since_keyframe: u64,
     /// The class of each shape.
     classes: Vec<Option<Class>>,
     /// The number of each form, in the order of first appearance.
@@ -78,7 +78,7 @@ struct PeerFlags {
     is_seen: bool,
     is_down: bool,
     /// Whether the peer has added a contact, and whether it then showed one in a bucket.
-    admits: bool,
+    has_added_contact: bool,
     shows_contacts: bool,
 }
 
@@ -98,7 +98,7 @@ pub(super) struct Class {
     may_be_state: bool,
     may_be_note: bool,
     /// Whether the record can give a peer's DHT key.
-    may_state_key: bool,
+    may_give_key: bool,
 }
 
 /// The part of a record that is copied to the history.
@@ -127,10 +127,10 @@ impl Indexer {
             self.has_ended = true;
             return Segment::default();
         }
-        self.unsaved += head.records;
-        head.is_keyframe = pending as u64 <= PENDING + self.unsaved / 8;
+        self.since_keyframe += head.records;
+        head.is_keyframe = pending as u64 <= PENDING + self.since_keyframe / 8;
         if head.is_keyframe {
-            self.unsaved = 0;
+            self.since_keyframe = 0;
             let saved = (
                 self.attribution.save(),
                 (open, self.note_classifier.narrated),
@@ -174,7 +174,7 @@ impl Indexer {
         if is_new || keep > Keep::Nothing {
             self.json.clear();
             if is_new || keep == Keep::All {
-                render(record, &mut self.json);
+                encode_fields(record, &mut self.json);
             }
             StoredRecord::new(record, class.form, &self.json).put(self.segment.part(Part::History));
         }
@@ -193,8 +193,8 @@ impl Indexer {
             head.changed = time;
         }
         if self.instant.is_none_or(|(_, last)| last < time) && timers::is_input(class.kind) {
-            let last = self.instant.replace((seq, time)).unwrap_or_default();
-            (seq - last.0, time - last.1).put(self.segment.part(Part::Instants));
+            let (last_seq, last_time) = self.instant.replace((seq, time)).unwrap_or_default();
+            (seq - last_seq, time - last_time).put(self.segment.part(Part::Instants));
         }
         Some(())
     }
@@ -217,7 +217,7 @@ impl Indexer {
         if record.name() == Some(DRAWING) && is_drawing_setting(field) {
             return Some(Keep::All);
         }
-        let key = render(record, &mut self.json);
+        let key = encode_fields(record, &mut self.json);
         let copy = StoredRecord::new(record, class.form, &self.json);
         self.states.add(record, copy, key);
         let flags = &mut self.peers[record.peer().index()];
@@ -226,7 +226,9 @@ impl Indexer {
             (Some("role"), _) => Keep::All,
             // A builder may learn from this bucket that its table `states` has the contacts, and
             // then omits them from `links`.
-            (Some("buckets"), Some((by, contact, _))) if flags.admits && !flags.shows_contacts => {
+            (Some("buckets"), Some((by, contact, _)))
+                if flags.has_added_contact && !flags.shows_contacts =>
+            {
                 flags.shows_contacts = links::holds_contact(record, by, contact);
                 Keep::All
             }
@@ -247,7 +249,8 @@ impl Indexer {
             }
             Kind::Step if class.keep == Keep::Columns => {
                 if let (Some("admit" | "replace"), Some(other)) = (record.name(), record.other()) {
-                    (self.admitted, flags.admits) = (Some((peer, other, record.time())), true);
+                    (self.admitted, flags.has_added_contact) =
+                        (Some((peer, other, record.time())), true);
                 }
             }
             _ => {}
@@ -265,11 +268,11 @@ impl Indexer {
             && let Some(note) = self.note_classifier.kind(record, says, is_restart, false)
             && note != NoteKind::Step
         {
-            render(record, &mut self.json);
+            encode_fields(record, &mut self.json);
             let copy = StoredRecord::new(record, class.form, &self.json);
             ((note, operation), copy).put(self.segment.part(Part::Notes));
         }
-        if class.may_state_key
+        if class.may_give_key
             && let Some((peer, key)) = peers::stated_key(record)
             && self.peers.get(peer.index()).is_some_and(|it| it.is_seen)
             && self.keys.insert(peer, key) != Some(key)
@@ -317,7 +320,7 @@ impl Indexer {
             is_of_topology: TOPOLOGY_KINDS.contains(&kind) && !record.is_correction(),
             may_be_state: is_step && record.protocol() == Some(STATE.protocol),
             may_be_note: !is_step || has("says") || sentence::is_decision(record),
-            may_state_key: (!is_step || name == "begin") && has("target") && has("key"),
+            may_give_key: (!is_step || name == "begin") && has("target") && has("key"),
         };
         let shapes = self.classes.len().max(record.shape() + 1);
         self.classes.resize(shapes, None);
@@ -345,7 +348,7 @@ pub(super) fn cursor(time: Time, record: u64) -> Cursor {
 }
 
 /// Replaces `json` by the fields of `record`, and returns where its `field` and `part` end.
-fn render(record: &impl Shaped, json: &mut Vec<u8>) -> usize {
+fn encode_fields(record: &impl Shaped, json: &mut Vec<u8>) -> usize {
     json.clear();
     let mut key = 0;
     for (name, value) in record.values() {

@@ -65,7 +65,7 @@ impl Lifetimes {
         let seq = record.seq();
         let time = record.time();
         let lifetime = match self.all.get_mut(&name) {
-            Some(lifetime) if !lifetime.is_over(name, &self.downs, time, seq) => lifetime,
+            Some(lifetime) if !lifetime.has_expired(name, &self.downs, time, seq) => lifetime,
             _ if class.kind == Kind::Event => return,
             _ => {
                 name.put(out.part(Part::Begun));
@@ -99,7 +99,7 @@ impl Lifetimes {
     pub(super) fn cut(&mut self, time: Time, seq: u64) -> Vec<(OperationId, Steps)> {
         self.previous = Some(seq);
         let is_alive = |name: OperationId, lifetime: &Lifetime| {
-            !lifetime.is_over(name, &self.downs, time, seq)
+            !lifetime.has_expired(name, &self.downs, time, seq)
         };
         if self.all.len() > 2 * self.swept {
             self.all.retain(|name, lifetime| is_alive(*name, lifetime));
@@ -137,7 +137,7 @@ impl Lifetime {
     /// Returns whether the operation's peer has gone down since its last step, or the operation is
     /// closed and idle.
     #[inline]
-    fn is_over(
+    fn has_expired(
         &self,
         name: OperationId,
         downs: &FxHashMap<Peer, u64>,

@@ -127,11 +127,11 @@ impl Reader<'_> {
             };
             let mut history = each(&history).filter(|copy| !is_redundant(copy)).peekable();
             let mut catch_up = |builder: &mut Builder, until: u64| loop {
-                let lasting = next(&mut history);
-                let state = next(&mut states);
-                if lasting.min(state) > until {
+                let history_seq = peek_seq(&mut history);
+                let state = peek_seq(&mut states);
+                if history_seq.min(state) > until {
                     return Some(());
-                } else if lasting <= state {
+                } else if history_seq <= state {
                     builder.restore_history(&history.next()?, &self.forms);
                 } else {
                     let state = states.next()?;
@@ -207,7 +207,7 @@ pub(super) fn value_rows(
 
 /// Returns the sequence number of the next record, or `u64::MAX` at the end.
 #[inline]
-fn next<'a>(copies: &mut Peekable<impl Iterator<Item = StoredRecord<'a>>>) -> u64 {
+fn peek_seq<'a>(copies: &mut Peekable<impl Iterator<Item = StoredRecord<'a>>>) -> u64 {
     copies.peek().map_or(u64::MAX, |copy| copy.seq)
 }
 
