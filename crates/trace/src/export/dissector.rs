@@ -69,7 +69,7 @@ impl Tables {
                 let name = if may_omit_prefix && names.insert(field_name.to_owned()) {
                     field_name.to_owned()
                 } else {
-                    format!("{parent}_{}", field_name)
+                    format!("{parent}_{field_name}")
                 };
                 if let Holds::Message(format) = field_type {
                     inner.push((field_name, format));
