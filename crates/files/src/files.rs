@@ -68,7 +68,7 @@ struct State {
     node: Option<OwnNode>,
     /// The files of shared texts.
     texts: Vec<Piped>,
-    /// The links that take uploads.
+    /// The HTTP servers that accept uploads from browsers.
     collectors: Vec<Arc<Collector>>,
 }
 

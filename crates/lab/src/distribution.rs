@@ -25,7 +25,7 @@ use std::time::Duration;
 
 use peerglass_core::Rng;
 
-/// A distribution of positive lengths, in seconds.
+/// A distribution of positive durations, in seconds.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Distribution {
     /// A constant value.
@@ -40,7 +40,7 @@ pub enum Distribution {
     Trace(Trace),
 }
 
-/// Measured lengths in ascending order, with their prefix sums.
+/// Measured durations in ascending order, with their prefix sums.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Trace {
     sorted: Arc<[f64]>,

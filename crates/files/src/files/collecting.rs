@@ -89,6 +89,7 @@ impl Files {
         self.collector(link).map_or(0, |it| it.running())
     }
 
+    /// Stops the HTTP servers that accept uploads from browsers.
     pub(super) async fn stop_collectors(&self) {
         let collectors = self.state().as_ref().map(|it| it.collectors.clone());
         for collector in collectors.into_iter().flatten() {
@@ -96,6 +97,7 @@ impl Files {
         }
     }
 
+    /// Returns the upload server whose URL is `link`.
     fn collector(&self, link: &str) -> Result<Arc<Collector>, Error> {
         let state = self.state();
         let state = state.as_ref().ok_or(Closed);

@@ -101,6 +101,7 @@ impl Files {
     ///
     /// Fails if the node did not shut down cleanly.
     pub async fn close(&self) -> Result<(), Error> {
+        // Shared text snippets and HTTP upload servers end with the handle, even an attached one.
         self.end_texts().await;
         self.stop_collectors().await;
         let Some(node) = self.state().take().and_then(|state| state.node) else {

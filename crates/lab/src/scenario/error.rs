@@ -74,7 +74,7 @@ pub struct Origin {
     pub(crate) open_ended: Option<bool>,
     /// The latency model, if it was built in advance. A repeated run must not read files.
     pub(crate) latency: Option<Latency>,
-    /// The traces that were read in advance, by their paths in the scenario.
+    /// The files of measured durations that were read in advance, by their paths in the scenario.
     pub(crate) traces: Vec<(PathBuf, Trace)>,
     /// Whether the caller steps the run. Such a caller may share content that the scenario does not
     /// list.

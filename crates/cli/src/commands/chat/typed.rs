@@ -18,6 +18,7 @@ pub(super) enum Target {
 }
 
 impl Target {
+    /// Returns the command that sends `text` to this recipient.
     pub(super) fn say(&self, text: String) -> Command {
         match self.clone() {
             Target::Person(to) => Command::Dm { to, text },

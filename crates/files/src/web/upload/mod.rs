@@ -33,7 +33,7 @@ use crate::report::Reporter;
 use crate::tasks::blocking;
 use crate::text::name;
 
-/// An open or stopped link. Dropping it ends the link too.
+/// An HTTP server for uploads from browsers, running or stopped. Dropping it stops it too.
 pub(crate) struct Collector {
     pub(crate) inbox: Inbox,
     receiver: Arc<Receiver>,
