@@ -90,6 +90,7 @@ impl Chat {
             &added,
             cx,
         );
+        // Notify the existing members that the new ones have joined.
         let old: Vec<Who> = before.into_iter().collect();
         if !old.is_empty() {
             let summary = format!("tell all that {names} came");
@@ -216,6 +217,8 @@ impl Chat {
 
 /// Incoming group messages.
 impl Chat {
+    /// Applies and acknowledges a group message, or declines it and returns the reason. "A group of
+    /// others" there is one of which this peer is not a member.
     pub(crate) fn on_group(
         &mut self,
         sender: &Sender,

@@ -133,7 +133,7 @@ impl Launcher {
     }
 
     /// Starts a short-lived node. It is a DHT client, because peers would keep querying a server
-    /// after it has gone.
+    /// after it has gone. A `timeout` means that the node is for a fetch.
     async fn start_client(&self, dir: &DataDir, timeout: Option<Duration>) -> Result<Lease, Error> {
         let began = Instant::now();
         let fetches = timeout.is_some();

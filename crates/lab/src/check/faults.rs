@@ -317,6 +317,7 @@ impl Rules<'_> {
         Ok(())
     }
 
+    /// Validates a Sybil attack. `attackers` counts its peers and those of the preceding tables.
     fn sybils(
         &self,
         table: Table<'_>,

@@ -120,7 +120,8 @@ pub(super) fn label(variant: &Variant) -> String {
     variant.name.clone() + &setting.collect::<String>()
 }
 
-/// Returns the conclusions as a Markdown list, worded as in the terminal output.
+/// Returns the conclusions as a Markdown list, worded as in the terminal output. Many variants are
+/// ranked; a few are each compared with ("held against") the first, which is the baseline.
 fn conclusions(found: &Comparison) -> String {
     let mut conclusions = String::new();
     for cell in &found.cells {

@@ -124,6 +124,7 @@ impl Catalogue {
         (self.contents.get(number)).or_else(|| Some(&added()?.1.dag))
     }
 
+    /// Returns the number of a block's content, and the block's index in that DAG.
     fn find(&self, cid: &Cid) -> Option<(usize, u32)> {
         let find_in = |number: usize| Some((number, self.content(number)?.index_of(cid)?));
         let planned = if self.contents.len() <= MAX_LINEAR_SEARCH {

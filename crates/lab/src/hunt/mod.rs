@@ -201,7 +201,7 @@ impl Hunt {
             for _ in 1..threads {
                 scope.spawn(|| queue.work(&ended));
             }
-            // A browser has no other thread.
+            // The calling thread works too, because a browser build cannot spawn threads.
             queue.work(&ended);
         });
         let limit = queue.limit.load(Ordering::Relaxed);

@@ -57,7 +57,8 @@ impl CollectOptions {
         Self { address, ..self }
     }
 
-    /// Sets the TCP port of the link. Default: 0, for a free one of the fixed ports, or else any.
+    /// Sets the TCP port of the link. Default: 0, for a free port in the range that
+    /// [`Options::port`](crate::Options::port) sets, or any port if no range is set.
     pub fn port(self, port: u16) -> Self {
         Self { port, ..self }
     }

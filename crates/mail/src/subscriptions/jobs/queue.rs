@@ -19,7 +19,9 @@ pub(super) struct Class {
     priority: Priority,
     /// Whether the jobs are being retried after a rejection.
     is_retry: bool,
+    /// Whether they may also go to visitors.
     pub(super) is_public: bool,
+    /// Whether they may travel only over private transports. Independent of `is_public`.
     pub(super) is_private: bool,
     /// The patterns of the group's workers that match their topics.
     pub(super) patterns: Vec<Arc<str>>,
