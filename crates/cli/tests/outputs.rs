@@ -95,7 +95,7 @@ fn a_run_takes_no_place_of_others() {
     let home = Home::new();
     home.write("scenario.toml", SMALL);
     home.run(&["sim", "scenario.toml", "--out", "."])
-        .fails(2, &["scenario.toml", "not of a run", "--out"]);
+        .fails(2, &["scenario.toml", "belongs to no run", "--out"]);
     assert!(home.read("scenario.toml") == SMALL.as_bytes() && !home.has("run.json"));
 
     // A run can be repeated unchanged into its own directory.

@@ -235,7 +235,7 @@ impl Mail {
             let sample = Sample::gauge("contact_backlog", help, contact.open.len() as f64);
             samples.push(sample.with("contact", peer.short()));
         }
-        let help = "Items that found no room";
+        let help = "Items that exceeded a capacity limit";
         for (item, count) in &self.overflows {
             samples.push(Sample::counter("overflows", help, *count as f64).with("item", *item));
         }

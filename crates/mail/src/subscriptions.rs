@@ -156,7 +156,7 @@ impl Subscriptions {
         self.jobs.sample(samples);
         self.outgoing.sample(samples);
         let waiting = (self.waiting.len() + self.outgoing.waiting()) as f64;
-        let help = "Publications that wait for room";
+        let help = "Publications blocked by backpressure";
         samples.push(Sample::gauge("publications_waiting", help, waiting));
         let help = "Publications that have arrived for this peer's subscriptions";
         samples.push(Sample::counter(

@@ -643,7 +643,7 @@ impl Driver {
 
 /// Returns a transport's anonymity set as a metric.
 fn sample(carrier: &dyn Carrier) -> Option<endpoint::Sample> {
-    let help = "Peers among which this one hides";
+    let help = "Size of the anonymity set";
     let size = carrier.anonymity_set()?;
     let sample = endpoint::Sample::gauge("anonymity_set", help, size as f64);
     Some(sample.with("carrier", &carrier.about().name))

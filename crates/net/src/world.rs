@@ -345,7 +345,7 @@ impl World {
             let is_old = |peer| *at + self.topology.config(peer).longest_life < self.sim.now();
             if !receiver.is_some_and(|(peer, mail)| mail.has(from, *id) || is_old(peer)) {
                 return Err(format!(
-                    "{id} of {peer} was called delivered, and is not there"
+                    "{id} of {peer} was reported as delivered, but is missing"
                 ));
             }
         }

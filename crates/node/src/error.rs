@@ -264,8 +264,8 @@ pub enum CodeError {
 fn advice(left: u32) -> String {
     match left {
         0 => "It is closed now, after too many wrong tries: ask for a new one".to_owned(),
-        1 => "Listen again: one wrong try is left".to_owned(),
-        _ => format!("Listen again: {left} wrong tries are left"),
+        1 => "Check the words: one wrong try is left".to_owned(),
+        _ => format!("Check the words: {left} wrong tries are left"),
     }
 }
 

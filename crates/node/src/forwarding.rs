@@ -256,7 +256,7 @@ impl Mapper {
         let at = self.ip();
         let protocol = self.protocol();
         format!(
-            "the one at {at} refuses ({why}): look into its settings for {protocol}, or name a \
+            "the router at {at} refuses ({why}): check its settings for {protocol}, or name a \
              peer that others can reach with --relay"
         )
     }
@@ -266,7 +266,7 @@ impl Mapper {
             return Ok(());
         }
         Err(format!(
-            "the one at {} is behind another one itself (at {external}), which cannot be asked: \
+            "the router at {} is behind a second NAT (at {external}), which cannot be asked: \
              name a peer that others can reach with --relay",
             self.ip()
         ))
@@ -348,7 +348,7 @@ async fn find(
 ) -> Result<(Ipv4Addr, Mapper), String> {
     if ours.is_empty() {
         return Err(
-            "there is none to ask, because this machine listens on no private address of IPv4"
+            "no router was queried, because this machine listens on no private IPv4 address"
                 .to_owned(),
         );
     }

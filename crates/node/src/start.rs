@@ -214,12 +214,12 @@ fn open_store(
         if let Some(group) = group {
             store.belong_to(group);
         }
-        let offer = ServedBlocks::new(group, earlier_shares);
-        offer.refresh(&store)?;
+        let served = ServedBlocks::new(group, earlier_shares);
+        served.refresh(&store)?;
         let roots = store.roots()?.into_iter();
-        let roots = roots.filter(|root| earlier_shares && offer.admits(root));
+        let roots = roots.filter(|root| earlier_shares && served.admits(root));
         let roots = roots.map(|root| root.cid).collect();
-        Ok::<_, StartError>((Arc::new(Disk::new(store, source, offer)), roots))
+        Ok::<_, StartError>((Arc::new(Disk::new(store, source, served)), roots))
     };
     crate::blocking(open)
 }
@@ -246,7 +246,7 @@ fn relays(options: &Options) -> Result<Vec<PeerInfo>, StartError> {
     let checked = options.relays.iter().map(|address| {
         let why = match PeerInfo::at(address) {
             _ if options.network == Network::Lan => {
-                "the network lan stays on the LAN, so take --network private"
+                "the network lan stays on the LAN, so use --network private"
             }
             Some(relay) => return Ok(relay),
             None => "the peer's id is not in it",
@@ -442,7 +442,7 @@ fn listen_error(address: Multiaddr, error: &TransportError<std::io::Error>) -> S
     match error {
         TransportError::MultiaddrNotSupported(_) => StartError::Listen {
             address,
-            why: "no transport of ours listens on such an address".to_owned(),
+            why: "no transport supports this kind of address".to_owned(),
         },
         TransportError::Other(error) => match io_kind(error) {
             Some(std::io::ErrorKind::AddrInUse) => StartError::PortInUse { address },

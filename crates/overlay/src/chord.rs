@@ -456,6 +456,7 @@ impl Chord {
         let Some(step) = lookup.next(cx.acquaintances()) else {
             self.lookups.remove(&id);
             if let Some(find) = find {
+                // The peers responsible for the key have no provider record.
                 let why = "those who answer for it know of nobody";
                 self.finds.not_found(find, why, cx);
             }

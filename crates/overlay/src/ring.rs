@@ -190,6 +190,7 @@ impl Ring {
             return;
         };
         if find.way >= widest {
+            // The search with the maximum TTL had no hit.
             return self.finds.not_found(id, "the widest ring had nothing", cx);
         }
         find.way = find.way.saturating_add(wider).min(widest);

@@ -269,7 +269,7 @@ fn recording(
         ..scenario.clone().moved_to(&scenario_file)
     }
     .to_toml()
-    .doing(|| "write the scenario down".to_owned())?;
+    .doing(|| "save the scenario".to_owned())?;
     std::fs::create_dir_all(dir).map_err(|why| RunError {
         doing: doing(),
         // `AlreadyExists` means that `dir` names a file, which is the caller's mistake. Any other
@@ -296,7 +296,7 @@ fn refuse_overwrite(dir: &Path, read: &Path, scenario: &str) -> Result<(), Strin
     let existing = [scenario_file.clone(), dir.join(SUMMARY), dir.join(OUTCOMES)];
     if let Some(existing) = existing.iter().find(|file| !is_run && file.exists()) {
         return Err(format!(
-            "a run has a file called {} too, and the one there is not of a run",
+            "a run has a file called {} too, and the one there belongs to no run",
             one_line(existing.display())
         ));
     }
@@ -306,7 +306,7 @@ fn refuse_overwrite(dir: &Path, read: &Path, scenario: &str) -> Result<(), Strin
     let stored = || File::open(&scenario_file).and_then(text::read);
     if is_read && !stored().is_ok_and(|stored| stored == scenario) {
         return Err(format!(
-            "{} is the scenario that is run, and would be written anew",
+            "{} is the scenario that is run, and would be overwritten",
             one_line(scenario_file.display())
         ));
     }
@@ -398,8 +398,8 @@ impl Job<'_> {
                 format!(", so the simulation was stopped at {now} s")
             });
             format!(
-                "write all records{stopped} (make room, or choose another place with --out; what \
-                 is whole can be read)"
+                "write all records{stopped} (make room, or choose another place with --out; all \
+                 complete data can be read)"
             )
         })?;
         if let Some(side_files) = &self.side_files {

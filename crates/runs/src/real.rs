@@ -67,7 +67,7 @@ pub fn run_real(
     let file = one_line(scenario.origin.file.display()).to_string();
     let peers = scenario.peers;
     let measurement_start = Time::ZERO + scenario.phases.initialisation.0;
-    let setting_up = || format!("have real peers carry out {file}");
+    let setting_up = || format!("run {file} on real peers");
     if peers > MOST {
         let why = format!(
             "{peers} peers are too many: run up to {MOST} for real (--peers), more in the simulator"

@@ -165,6 +165,7 @@ impl<P: Protocol, H> PeerFault<P, H> {
             PeerFault::Restart { fresh: Some(_) } => stored(PeerText::Wiped),
             PeerFault::Freeze { lasting } => stored(PeerText::Paused(*lasting)),
             PeerFault::Slow { each } if each.is_zero() => stored(PeerText::FullSpeed),
+            // The peer needs `each` to process an input.
             PeerFault::Slow { each } => format!("it takes {each:?} over everything").into(),
             &PeerFault::Clock { skew, drift } => stored(PeerText::Clock { skew, drift }),
             PeerFault::Access(None) => stored(PeerText::OwnAccess),

@@ -126,6 +126,7 @@ impl<M> Codec for CodecOverrides<M> {
         match (self.garble, self.before.codec()) {
             (Some(garble), _) => garble(packet, rng),
             (None, Some(codec)) => codec.damage(packet, rng),
+            // There is no codec to decode the corrupted packet.
             (None, None) => Err("nobody says what its bits mean".into()),
         }
     }

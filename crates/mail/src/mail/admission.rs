@@ -68,7 +68,7 @@ pub(crate) struct Admission {
 
 impl Admission {
     pub(super) fn sample(&self, samples: &mut Vec<Sample>) {
-        let help = "Sends that wait for room";
+        let help = "Sends blocked on a full outbox";
         let count = self.sends.len();
         samples.push(Sample::gauge("sends_waiting", help, count as f64));
     }

@@ -236,7 +236,7 @@ impl Pacer {
         let queued: usize = self.links.values().map(|link| link.queue.len()).sum();
         let help = "Frames that wait for a slow transport";
         samples.push(Sample::gauge("frames_queued", help, queued as f64));
-        let help = "Frames for a slow transport that were no longer needed, or found no room";
+        let help = "Frames for a slow transport that were obsolete or overflowed its queue";
         samples.push(Sample::counter("frames_dropped", help, self.dropped as f64));
     }
 }

@@ -99,6 +99,7 @@ impl Mail {
                         cx,
                     ),
                     Assembled::Units(_) => {}
+                    // The fragment is invalid.
                     Assembled::Invalid => record_drop(path, "it is no part of a parcel", cx),
                 }
                 for _ in 0..core::mem::take(&mut self.reassembly.evicted) {
@@ -177,12 +178,14 @@ impl Mail {
         let opened = match self.identity.open(sealed, is_known) {
             Ok(opened) => opened,
             Err(OpenError::Key(hint)) => {
+                // This peer lacks the decryption key.
                 record_drop(path, "it is for a key that this peer has not", cx);
                 return self.reply_with_card(path, Some(hint), cx);
             }
             Err(OpenError::Invalid) => return record_drop(path, "it is damaged or forged", cx),
         };
         let Ok(envelope) = Envelope::decode(opened.text) else {
+            // The decrypted envelope is malformed.
             return record_drop(path, "what is in it makes no sense", cx);
         };
         if !self.routed.admits(path, opened.from, &envelope) {

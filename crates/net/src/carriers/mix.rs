@@ -141,7 +141,7 @@ impl Carrier for Mix {
             body,
             hide_sender,
         });
-        queued.map_err(|_| "too many frames wait for their turn".to_owned())
+        queued.map_err(|_| "too many frames are queued".to_owned())
     }
 
     fn rate(&self) -> Option<u64> {

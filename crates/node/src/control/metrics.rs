@@ -51,19 +51,19 @@ impl Collector for Snapshot {
             .map(|(event, count)| ([("event", event)], count));
         out.counters(
             "events",
-            "What the node's application was told, by event",
+            "Events delivered to the application, by type",
             None,
             events,
         )?;
         let recording = &status.recording;
         out.counter(
             "records",
-            "Records made, for a recorder or for watchers",
+            "Records produced for a recorder or for live clients",
             recording.records,
         )?;
         out.counter(
             "records_lost",
-            "Records that watchers were too slow for",
+            "Records dropped for slow live clients",
             recording.lost_to_watchers,
         )?;
         out.gauge(
@@ -73,7 +73,7 @@ impl Collector for Snapshot {
         )?;
         out.gauge(
             "watchers",
-            "Who is watching the node's records",
+            "Live clients that stream the node's records",
             recording.watchers as i64,
         )?;
         out.connections(status)?;
@@ -111,7 +111,7 @@ impl Collector for Snapshot {
             ("network", status.network.to_string()),
         ];
         out.0
-            .encode_descriptor("node", "Which node this is", None, MetricType::Info)?
+            .encode_descriptor("node", "The node's identity", None, MetricType::Info)?
             .encode_info(&labels)
     }
 }
@@ -170,7 +170,7 @@ impl MetricWriter<'_, '_> {
         };
         let mut family = self.0.encode_descriptor(
             "connections",
-            "Connections, by transport and by who dialled",
+            "Connections, by transport and direction",
             None,
             MetricType::Gauge,
         )?;

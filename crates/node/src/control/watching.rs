@@ -107,7 +107,7 @@ pub(super) async fn stream(
     let Some(mut records) = node.watch(parameters.capture).await? else {
         return Ok(error_response(
             StatusCode::TOO_MANY_REQUESTS,
-            "too many watch this node already: try again later",
+            "this node has too many live clients: try again later",
         ));
     };
     let header = RunHeader::node(&node.inner.network.to_string(), 0);
@@ -210,6 +210,7 @@ impl Encoder {
 
 /// Returns the record that reports lost records, the last of which had the sequence number `until`.
 fn lost(records: u64, until: u64) -> Record {
+    // "Who watches" is the live client, which has fallen behind.
     let detail =
         format!("{records} records, this one the last of them: who watches reads too slowly");
     Record {

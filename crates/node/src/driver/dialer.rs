@@ -172,6 +172,7 @@ impl Dialer {
     pub(super) fn open(&mut self, env: &mut Env, peer: Peer, opening: StreamRequest) {
         let now = env.log.now();
         if self.connections.is_banned(peer, now) {
+            // The peer is banned for a protocol violation.
             let why = "it broke the rules and is shut out".to_owned();
             return opening.answer(Err(OpenError::Unreachable(why)));
         }
@@ -252,6 +253,7 @@ impl Dialer {
         if self.connections.is_banned(peer, now) {
             self.swarm.close_connection(connection);
             if self.dials.connected(connection) {
+                // "Shut out" means banned.
                 self.cannot_dial(env, peer, "it is shut out");
             }
             return None;

@@ -33,7 +33,7 @@ impl Gateway {
         if should_map {
             status.send_replace(Forwarding::Asked);
         } else if is_enabled {
-            let why = "the network lan stays on the LAN, so take --network private";
+            let why = "the network lan stays on the LAN, so use --network private";
             status.send_replace(Forwarding::Closed(why.to_owned()));
         }
         Self {

@@ -165,6 +165,7 @@ impl Driver {
                 if let Some(peer) = env.book.find(&peer)
                     && self.offences.refused(&mut env.log, peer, &protocol)
                 {
+                    // The peer keeps opening streams that are refused.
                     self.ban(peer, &format!("it opens streams of {protocol} without end"));
                 }
             }

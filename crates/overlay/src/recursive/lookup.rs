@@ -111,6 +111,7 @@ impl Recursive {
             Purpose::Find(find) => {
                 holders.retain(|holder| *holder != cx.me());
                 if holders.is_empty() {
+                    // The peers closest to the key have no provider record.
                     let why = "those nearest to it know of nobody";
                     self.finds.not_found(find, why, cx);
                 } else {

@@ -178,6 +178,7 @@ impl Conservation {
         let created = all.sent + duplicated;
         let accounted = all.delivered + all.dropped + in_flight;
         if created != accounted {
+            // "Doubled" means duplicated, and "under way" in flight.
             let expected = format!("{} sent + {duplicated} doubled = {created}", all.sent);
             return Err(Breach::new(
                 expected,

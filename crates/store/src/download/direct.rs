@@ -166,11 +166,7 @@ mod tests {
             expected.extend_from_slice(&bytes[start..start + MIN_WRITE]);
         }
         assert_eq!(std::fs::read(file.path()).unwrap(), expected);
-        assert_eq!(
-            direct.pool().len(),
-            1,
-            "only what did not lie well was copied"
-        );
+        assert_eq!(direct.pool().len(), 1, "only unaligned data was copied");
     }
 
     #[test]

@@ -60,6 +60,7 @@ impl Kind {
             Kind::Doubled => "doubled",
             Kind::Overtaken => "overtaken",
             Kind::NoFate => "no fate",
+            // A response that was unsolicited, or whose requester was gone.
             Kind::AnswerToNobody => "answer to nobody",
             Kind::NoSuchCause => "no such cause",
             Kind::CauseNotOlder => "cause not older",

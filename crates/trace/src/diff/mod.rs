@@ -320,6 +320,7 @@ impl fmt::Display for Diff {
         };
         writeln!(
             f,
+            // "Part" means diverge.
             "{} records are the same, then the runs part",
             self.common
         )?;

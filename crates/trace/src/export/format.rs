@@ -100,7 +100,7 @@ impl Format {
             Format::Shiviz => Description(
                 "shiviz",
                 "log",
-                "a log with vector clocks; for ShiViz, which draws who knew of what",
+                "a log with vector clocks; for ShiViz, which draws the causal order",
             ),
             Format::Chrome => Description(
                 "chrome",
@@ -126,7 +126,7 @@ impl Format {
             Format::Vega(Plot::Latency) => Description(
                 "vega:latency",
                 "vl.json",
-                "a plot of how long messages were under way; Vega-Lite",
+                "a plot of message latency; Vega-Lite",
             ),
             Format::Vega(Plot::Alive) => Description(
                 "vega:alive",

@@ -206,7 +206,7 @@ fn real(text: &str) -> Option<Result<f64, Problem>> {
 }
 
 fn time(text: &str) -> Option<Result<u64, Problem>> {
-    quantity(text, &TIMES, "a time: 584 years are the most")
+    quantity(text, &TIMES, "a time: the maximum is 584 years")
 }
 
 fn size(text: &str) -> Option<Result<u64, Problem>> {

@@ -117,6 +117,7 @@ impl Client {
                 want.haves.retain(|peer| *peer != from);
             }
         }
+        // The previous source has timed out, or the new one should be faster.
         let why = match outstanding.is_overdue {
             true => "overdue from the one asked before",
             false => "sooner than from the one asked before",
