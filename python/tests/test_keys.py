@@ -112,7 +112,7 @@ def test_a_choice_has_the_words_of_the_engine(path: Place, hint: Any, tmp_path: 
         for protocol in _native.protocol_names():
             workload = {"kind": "purple", "count": 1, "who": {"peers": [19]}}
             lab: Any = {"protocol": protocol, "workload": [workload]}
-            with pytest.raises(pg.PeerglassError, match="cannot be asked") as refused:
+            with pytest.raises(pg.PeerglassError, match="accept no request") as refused:
                 pg.Scenario(peers=20, duration=60, **lab).start()
             known |= set(re.findall(r"(?:there are|there is|,) (\w+)(?=,|$)", str(refused.value)))
     assert known == words(hint)

@@ -79,7 +79,7 @@ impl WholeFile {
             Err(_) if path.is_symlink() => {
                 return Err(io::Error::new(
                     io::ErrorKind::NotFound,
-                    "it is a link that leads nowhere: remove it, or choose another name",
+                    "it is a dangling symbolic link: remove it, or choose another name",
                 ));
             }
             Err(_) => Out::Temporary {
@@ -240,8 +240,8 @@ fn temporary_beside(path: &Path) -> io::Result<NamedTempFile> {
                 folder.display()
             ),
             _ => format!(
-                "nothing can be written in {} ({}), and a result is written beside its name \
-                 before it gets it: choose another directory",
+                "nothing can be written in {} ({}), and the output needs a temporary file \
+                 there: choose another directory",
                 folder.display(),
                 error
             ),
@@ -341,7 +341,7 @@ mod tests {
         assert_eq!(mode & 0o777, 0o640);
 
         symlink("nowhere", folder.path().join("lost")).unwrap();
-        for (name, why) in [("lost", "leads nowhere"), ("", "is a directory")] {
+        for (name, why) in [("lost", "dangling"), ("", "is a directory")] {
             let refused = WholeFile::replacing(&folder.path().join(name)).unwrap_err();
             assert!(refused.to_string().contains(why), "{refused}");
         }

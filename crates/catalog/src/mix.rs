@@ -200,6 +200,7 @@ impl Subject for Mixnet {
             (
                 "entropy",
                 Amount::Mean(observer.mean_entropy(&corrupt)),
+                // The entropy of the anonymity set, in bits.
                 "bits that hide a message from an observer of all links and the corrupt mixes",
             ),
             (

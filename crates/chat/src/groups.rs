@@ -47,7 +47,7 @@ impl Chat {
         }
         let known = self.roster.groups().get(id);
         if known.is_some_and(|group| group.creator != self.roster.me()) {
-            return Self::refuse(format!("only who made {id} can add somebody"), cx);
+            return Self::refuse(format!("only the creator of {id} can add members"), cx);
         }
         let before = known.map(|group| group.members.clone()).unwrap_or_default();
         if known.is_none() && self.roster.groups().len() >= cx.config().groups {
@@ -64,7 +64,7 @@ impl Chat {
         if members.len() > cx.config().members {
             let limit = cx.config().members;
             return Self::refuse(
-                format!("a group has at most {limit} members beside you"),
+                format!("a group has at most {limit} members besides you"),
                 cx,
             );
         }
@@ -93,6 +93,7 @@ impl Chat {
         // Notify the existing members that the new ones have joined.
         let old: Vec<Who> = before.into_iter().collect();
         if !old.is_empty() {
+            // Stored text, meaning "announce that they joined".
             let summary = format!("tell all that {names} came");
             self.enqueue(with_trailer(update, cx), What::Deed, &summary, &old, cx);
         }
@@ -114,7 +115,7 @@ impl Chat {
                     (who, summary)
                 }
                 Some(_) => {
-                    let why = format!("only who made {id} can take out one of its members");
+                    let why = format!("only the creator of {id} can remove a member");
                     return Self::refuse(why, cx);
                 }
                 None => return,
@@ -260,6 +261,7 @@ impl Chat {
         let (mut members, has_me) = self.parse_members(message, "MEMBERS");
         let known = self.roster.groups().get(id);
         if !has_me {
+            // Recorded drop reason: this peer is not a member.
             return Err("it is about a group of others");
         } else if known.is_some_and(|group| group.creator != sender.who) {
             if self.inbox.is_new(sender, message, cx) {
@@ -294,6 +296,7 @@ impl Chat {
         let (added, _) = self.parse_members(message, "ADD");
         let (removed, has_me) = self.parse_members(message, "REMOVE");
         let group = self.roster.groups().get(id).cloned();
+        // Recorded drop reason: this peer is not a member.
         let mut group = group.ok_or("it is about a group of others")?;
         let leaves = removed.len() == 1 && removed.contains(&sender.who);
         if group.creator != sender.who && !(leaves && added.is_empty() && !has_me) {
@@ -340,6 +343,7 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         let group = self.roster.groups().get(id);
+        // Recorded drop reason: this peer is not a member.
         let group = group.ok_or("it is for a group of others")?;
         if !group.has(&sender.who) {
             return Err("it is from somebody who is not in the group");

@@ -186,6 +186,7 @@ impl Chat {
         let token = message.get("TOKEN");
         if let Some((text, token)) = token.and_then(|text| Some((text, Token::parse(text)?))) {
             if token.user != sender.user {
+                // Recorded drop reason: it revokes another user's token.
                 return Err("it takes back a token of somebody else");
             }
             self.inbox.revoke(text, token.expiry, cx);
@@ -214,6 +215,7 @@ impl Chat {
             .revoked
             .contains_key(&Key::of(token.as_bytes()).high())
         {
+            // Recorded drop reason: the token was revoked.
             return Err("its token was taken back");
         }
         let token = Token::parse(token).ok_or("its token is malformed")?;
@@ -222,10 +224,12 @@ impl Chat {
         if token.user != sender.user {
             Err("its token is somebody else's")
         } else if token.scope != scope.word() {
+            // Recorded drop reason: the token has the wrong scope.
             Err("its token is for something else")
         } else if token.expiry.saturating_add(MAX_CLOCK_SKEW) < now {
             Err("its token has expired")
         } else if token.expiry > now.saturating_add(MAX_TOKEN_LIFETIME) {
+            // Recorded drop reason: the token's lifetime exceeds the maximum.
             Err("its token holds for too long")
         } else {
             Ok(())

@@ -218,8 +218,7 @@ impl Chat {
         let limit = cx.config().outbox;
         let has_room = self.outbox.pending.len() < limit;
         if !has_room {
-            let why =
-                format!("{limit} messages wait to be delivered already: say it when some are");
+            let why = format!("{limit} messages wait to be delivered already: try again later");
             Self::refuse(why, cx);
         }
         has_room

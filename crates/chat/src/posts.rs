@@ -225,8 +225,8 @@ impl Chat {
             }
         };
         let Some((post, who)) = post.and_then(|post| Some((post.clone(), post.from?))) else {
-            let why = "there is no such post: LIKE takes the number that stands behind a post, or \
-                       the name of whose last post it is";
+            let why = "there is no such post: LIKE takes the number shown after a post, or \
+                       the author's name for their latest post";
             return Self::refuse(why, cx);
         };
         let (action, summary) = if likes {

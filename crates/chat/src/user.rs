@@ -26,7 +26,7 @@ pub fn flaw_of_name(name: &str) -> Option<&'static str> {
     } else if name.len() > 64 {
         Some("it is longer than 64 bytes")
     } else if name.contains(['@', '|', ',', '#']) {
-        Some("`@`, `|`, `,` and `#` have a meaning of their own")
+        Some("`@`, `|`, `,` and `#` are reserved characters")
     } else if name.contains(|c: char| c.is_whitespace() || c.is_control()) {
         Some("it has a space in it: PROFILE NAME sets a name for people, with spaces")
     } else if peerglass_core::redact::has_secret(name) {

@@ -114,7 +114,7 @@ impl<P: Protocol> Life<P> {
         if let Err(panic) = called {
             let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
             let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-            self.panic = Some(text.unwrap_or_else(|| "a panic without words".to_owned()));
+            self.panic = Some(text.unwrap_or_else(|| "a panic without a message".to_owned()));
             gaps.insert(Gap::Panic);
             return Vec::new();
         }

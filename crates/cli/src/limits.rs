@@ -72,7 +72,7 @@ pub(crate) fn hand_over(limits: LimitArgs, files: &Files, output: Output) -> Res
 fn text(kept: u64, quota: Option<u64>) -> String {
     let kept = HumanBytes(kept);
     match quota {
-        None => format!("{kept} of copies and parity are kept, and there may be any number"),
+        None => format!("{kept} of copies and parity are kept, and there is no quota"),
         Some(quota) => {
             let quota = HumanBytes(quota);
             format!("{kept} of copies and parity are kept, and at most {quota} may be")

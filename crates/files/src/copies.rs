@@ -238,7 +238,7 @@ fn copy_out(
             return Error::new(Code::Failed, doing(), why);
         }
         let advice = match is_directory && !matches!(why, ParityError::Storage(_)) {
-            true => ". What is whole in it can be had alone: add its path, as in NAME/FILE",
+            true => ". An intact file can be retrieved separately: add its path, as in NAME/FILE",
             false => "",
         };
         Error::new(Code::Failed, doing(), format!("{why}{advice}"))

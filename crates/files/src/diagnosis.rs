@@ -80,7 +80,7 @@ pub(crate) async fn explain_fetch(
     // Writing to a string cannot fail.
     let _ = write!(
         text,
-        "\n  asked all in all: {}, and {} of the DHT",
+        "\n  queried in total: {}, and {} of the DHT",
         count(connected as u64, "connected peer"),
         count(contacts as u64, "contact")
     );
@@ -143,6 +143,7 @@ fn line(attempt: &Attempt, is_by_code: bool) -> String {
     let at = match addresses.first() {
         None => format!("{id}, without an address"),
         Some(first) if addresses.len() == 1 => first.clone(),
+        // "Ways" are addresses. Scripts match this text.
         Some(first) => format!("{first} (and {} more ways)", addresses.len() - 1),
     };
     let outcome = match &attempt.outcome {

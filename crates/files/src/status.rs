@@ -239,6 +239,7 @@ fn served_paths(service: &Service) -> Result<Vec<String>, Error> {
 /// Describes the UPnP port mapping. Returns an empty string if none was requested.
 pub fn describe_forwarding(node: &Node) -> String {
     let forwarding = node.forwarding().borrow().clone();
+    // "Lets others in" means "forwards a port". Scripts match this text in `status --json`.
     match forwarding {
         Forwarding::Unasked => String::new(),
         Forwarding::Asked => "the router is being asked to let others in".to_owned(),

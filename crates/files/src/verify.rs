@@ -99,7 +99,7 @@ pub(crate) fn verify(
     for (store, names) in Stores::open(dir, Collection::Shares)?.holders(what)? {
         if matches!(&store, Store::Served(dir) if dir.service.is_none()) {
             dir.reporter
-                .info("a running peerglass reads what it keeps: that takes a while");
+                .info("a running peerglass is verifying its data: that takes a while");
         }
         match verify_in(&store, names, &dir.reporter) {
             Ok(found) => found.into_iter().try_for_each(&mut *emit)?,

@@ -46,10 +46,7 @@ pub struct Kad {
     pub(crate) operations: u32,
     /// The peers known to be clients, oldest first. Boxed to keep the field small: every request
     /// reads it, and it is usually empty.
-    #[allow(
-        clippy::box_collection,
-        reason = "a word and not three in each of a million peers"
-    )]
+    #[allow(clippy::box_collection, reason = "saves two machine words per peer")]
     pub(crate) clients: Option<Box<Vec<Peer>>>,
     pub(crate) table: Table,
     pub(crate) requests: Requests,

@@ -97,6 +97,7 @@ impl Kad {
                 cx.step(MAINTENANCE, |step| {
                     step.named("refuse")
                         .with("peer", from)
+                        // Recorded text: the response has no contacts.
                         .with("why", "it names nobody")
                 });
             }
@@ -145,6 +146,7 @@ impl Kad {
             Insert::Capped => cx.step(MAINTENANCE, |step| {
                 step.named("refuse")
                     .with("peer", peer)
+                    // Recorded text: the IP diversity limit is reached.
                     .with("why", "its address group has its places")
             }),
         }

@@ -560,7 +560,7 @@ fn mistakes_are_named_with_their_line() {
         (
             "kind = \"ping\"",
             "kind = \"pin\"",
-            "ping.toml:11: peers of `ping` cannot be asked for `pin`: there are ping",
+            "ping.toml:11: peers of `ping` accept no request `pin`: there are ping",
         ),
         (
             "[ping]",

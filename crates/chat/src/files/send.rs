@@ -85,7 +85,7 @@ impl Chat {
     pub(crate) fn offer(&mut self, to: &str, name: &str, bytes: Arc<[u8]>, cx: &mut Cx<'_, Self>) {
         let limit = cx.config().file;
         let Some(name) = safe_name(name) else {
-            return Self::refuse(format!("{name:?} is no name of a file"), cx);
+            return Self::refuse(format!("{name:?} is not a valid file name"), cx);
         };
         if bytes.len() > limit {
             let why = format!(

@@ -150,13 +150,13 @@ impl Chat {
         };
         let label = self.roster.label(&with);
         let Some(name) = safe_name(&offer.name) else {
-            return Self::refuse(format!("{:?} is no name of a file", offer.name), cx);
+            return Self::refuse(format!("{:?} is not a valid file name", offer.name), cx);
         };
         if !with.is_ours() {
             return Self::refuse(format!("the program of {label} cannot fetch shares"), cx);
         } else if !self.has_room_for_share(Stage::Serving, cx) {
             return Self::refuse(
-                "too many files wait to be accepted: DECLINE NUMBER takes an offer back",
+                "too many files wait to be accepted: DECLINE NUMBER withdraws an offer",
                 cx,
             );
         }

@@ -48,7 +48,7 @@ impl Roster {
             );
             return Chat::refuse(why, cx);
         } else if length == 0 || !is_type(&picture.kind) {
-            return Chat::refuse("that is no picture", cx);
+            return Chat::refuse("that is not a picture", cx);
         }
         cx.save("picture", &*picture.bytes);
         cx.save("picture-type", picture.kind.as_bytes());

@@ -183,6 +183,6 @@ pub(crate) fn clean(args: &DataArgs, output: Output) -> Result<(), Failure> {
     let bytes = HumanBytes(cleaned.bytes);
     output.result(
         &cleaned,
-        format_args!("removed what nothing keeps any more: {blocks}, {bytes}"),
+        format_args!("removed unreferenced data: {blocks}, {bytes}"),
     )
 }

@@ -44,7 +44,7 @@ pub(crate) async fn follow(args: &FollowArgs, output: Output) -> Result<(), Fail
         // If the publisher could not be asked now, the figures are from the last successful query.
         let since = match one.asked {
             true => "",
-            false => ", when they could be asked last",
+            false => ", when they were last reachable",
         };
         let files = count(one.files as u64, "file");
         let bytes = HumanBytes(one.bytes);

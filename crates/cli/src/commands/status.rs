@@ -49,7 +49,7 @@ fn text(status: &Value) -> String {
         .map(|address| format!("\n  {}{id}", address.trim_end_matches(&id)))
         .collect();
     let checked = scrub_line(&status["checked"]);
-    let checked = checked.unwrap_or("not checked yet whether all that is kept is whole".into());
+    let checked = checked.unwrap_or("not checked yet whether the stored data is intact".into());
     // The number of connected peers by connection type: direct, hole-punched or relayed.
     let ways = status["ways"].as_object().into_iter().flatten();
     let ways: Vec<String> = ways
@@ -67,7 +67,7 @@ fn text(status: &Value) -> String {
         true => text,
         false => format!("{before}{text}"),
     };
-    let accounts = unless_empty("\nfiles went to and came from:", accounts);
+    let accounts = unless_empty("\ntransfers by peer:", accounts);
     // The state of the port mapping.
     let router = unless_empty("\n  ", word("router"));
     let inspect_hint = status["control"].as_str().map(|address| {

@@ -109,7 +109,7 @@ fn why(file: &DamagedFile) -> String {
         Damage::Changed => {
             format!("{bytes} of {size} changed: it was written to after it was shared")
         }
-        Damage::Refused => "it cannot be read: look at who owns it and who may read it".to_owned(),
+        Damage::Refused => "it cannot be read: check its owner and permissions".to_owned(),
         Damage::Copy => format!("{bytes} of {size} lost from the copy that is kept"),
         _ if file.bytes > file.size => format!("the disk has added {bytes} to its {size}"),
         _ => format!("{bytes} of {size} damaged by the disk"),

@@ -142,7 +142,7 @@ impl Chunks {
             let chunk = chunk.ok_or_else(|| ChunksError::Lost(vec![name.clone()]))?;
             file_hash.update(chunk);
             out.write_all(chunk)
-                .map_err(|why| ChunksError::Disk("a copy in between".into(), why))?;
+                .map_err(|why| ChunksError::Disk("a temporary copy".into(), why))?;
         }
         match hex(file_hash.finish().as_ref()) == entry.hash.to_ascii_lowercase() {
             true => Ok(()),

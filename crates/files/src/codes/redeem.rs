@@ -112,7 +112,7 @@ impl Redeemed {
         let redemption = match state_file.read() {
             Some(redemption) => {
                 let reporter = &fetcher.dir.reporter;
-                reporter.info(format_args!("going on with what {code} was for"));
+                reporter.info(format_args!("resuming the download of {code}"));
                 if redemption.answered && !redemption.ended {
                     reporter.info(
                         "you have already received or declined it: if the sender used --once, the \
@@ -446,7 +446,7 @@ async fn exchange(
             ..Redemption::default()
         };
         if redemption.offers.is_empty() {
-            let why = "the code is for nothing";
+            let why = "the code refers to no content";
             return Err(Error::new(Code::NotFound, doing(), why));
         }
         state_file.write(&redemption)?;

@@ -80,7 +80,10 @@ pub struct Suspect {
     pub earlier: String,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks so")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde requires this signature"
+)]
 fn is_zero(number: &usize) -> bool {
     *number == 0
 }

@@ -50,14 +50,14 @@ impl Experiment {
             page += &format!("{}\n\n", lesson.trim().replace('<', "&lt;"));
         }
         page += &format!(
-            "{} runs of each variant, under the seeds {} to {}, by version {}:\n\n{}\n",
+            "{} runs of each variant, with seeds {} to {}, by version {}:\n\n{}\n",
             self.runs,
             self.seed,
             self.seed.wrapping_add(u64::from(self.runs.max(1) - 1)),
             escape(version),
             shell(&origin.command)
         );
-        page += "## What the runs say\n\n";
+        page += "## Results\n\n";
         page += &conclusions(found);
         for measure in self.measures.keys() {
             self.append_measure(&mut page, found, measure);
@@ -98,8 +98,8 @@ impl Experiment {
             return;
         }
         page.push_str(
-            "## Each run by itself\n\nEvery variant is a scenario file. With another `--seed` it is \
-             another of its runs, with `--out run` its records can be looked at.\n\n",
+            "## Reproducing a run\n\nEvery variant is a scenario file. `--seed` selects the \
+             run, and `--out run` saves its records.\n\n",
         );
         for (variant, file) in self.variants.iter().zip(&origin.scenarios) {
             let command = format!("peerglass sim {file} --seed {} --json", self.seed);
@@ -121,7 +121,7 @@ pub(super) fn label(variant: &Variant) -> String {
 }
 
 /// Returns the conclusions as a Markdown list, worded as in the terminal output. Many variants are
-/// ranked; a few are each compared with ("held against") the first, which is the baseline.
+/// ranked; a few are each compared with the first, which is the baseline.
 fn conclusions(found: &Comparison) -> String {
     let mut conclusions = String::new();
     for cell in &found.cells {
@@ -139,7 +139,7 @@ fn conclusions(found: &Comparison) -> String {
             let comparisons = others
                 .map(|(name, against)| format!("{}: {against}{}", escape(name), effect(against)));
             conclusions += &comparisons.collect::<Vec<_>>().join("; ");
-            conclusions += &format!(", held against {}", escape(&found.variants[0]));
+            conclusions += &format!(", compared with {}", escape(&found.variants[0]));
         }
         conclusions.push('\n');
     }
@@ -306,7 +306,7 @@ at = "10 s"
             "What to look at: &lt;b>.",
             "3 runs of each variant, under the seeds 1 to 3",
             "```sh\npeerglass compare x.toml --runs 3\n```",
-            "- **cost** (network.loss = 0.0): two: 2.00 to 2.00 times as much, held against one",
+            "- **cost** (network.loss = 0.0): two: 2.00 to 2.00 times as much, compared with one",
             "`lookups.hops.mean` of the summary of each run",
             "|  | one | two |\n| --- | --- | --- |\n| network.loss = 0.0 | 10.0 ± ",
             "two, network.loss = 0.25:\n\n```sh\npeerglass sim out/3.toml --seed 1 --json\n```",

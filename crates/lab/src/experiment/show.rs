@@ -77,7 +77,7 @@ impl Comparison {
         let each: Vec<String> = each.collect();
         (!each.is_empty()).then(|| {
             format!(
-                "runs it would take to tell differences of 5 %: {}",
+                "runs needed to detect differences of 5 %: {}",
                 each.join(", ")
             )
         })
@@ -215,6 +215,7 @@ impl Comparison {
         let is_unfair = self.variants.len() > 1 && !times.is_empty();
         is_unfair.then(|| {
             format!(
+                // Released text: durations cover successful operations only.
                 "{times}: of what succeeded alone, so a variant that fails more can look quicker"
             )
         })
@@ -297,7 +298,7 @@ impl fmt::Display for Against {
         if self.is_ratio && self.low > 1.0 - MIN_EFFECT && self.high < 1.0 + MIN_EFFECT {
             return write!(f, "the same, to 5 % ({low} to {high}{times})");
         }
-        f.write_str("no difference can be told")?;
+        f.write_str("no significant difference")?;
         // A wider interval is uninformative and takes many digits.
         if !self.is_ratio || self.high < TOO_WIDE * self.low {
             write!(f, " ({low} to {high}{times})")?;
@@ -305,7 +306,7 @@ impl fmt::Display for Against {
         match self.needed {
             0 => Ok(()),
             needed if needed <= self.of as u64 => Ok(()),
-            needed => write!(f, "; {needed} runs would tell one of 5 %"),
+            needed => write!(f, "; {needed} runs would detect one of 5 %"),
         }
     }
 }
@@ -364,7 +365,7 @@ mod tests {
         let few = found(vec![cell("cost", 12), cell("cost", 40), cell("hops", 2)]);
         assert_eq!(
             few.runs_needed_note().as_deref(),
-            Some("runs it would take to tell differences of 5 %: cost 40")
+            Some("runs needed to detect differences of 5 %: cost 40")
         );
         assert_eq!(found(vec![cell("hops", 3)]).runs_needed_note(), None);
     }

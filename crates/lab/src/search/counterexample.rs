@@ -142,6 +142,7 @@ fn describe<Y: Checked>(
 ) -> String {
     let me = Peer(moment.peer as u32);
     let what = match &moment.what {
+        // The peer restarts with its state.
         What::Start if detail.outcome > 0 => format!("{me} comes up with its memory"),
         What::Start => format!("{me} comes up"),
         What::Crash => format!("{me} crashes"),

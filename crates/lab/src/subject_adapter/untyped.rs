@@ -44,9 +44,9 @@ pub(super) fn check_workloads(
             && !kinds.contains(&kind.as_str())
         {
             let message = match kinds {
-                [] => format!("peers of `{protocol}` cannot be asked for anything"),
+                [] => format!("peers of `{protocol}` accept no requests"),
                 _ => format!(
-                    "peers of `{protocol}` cannot be asked for `{kind}`: there are {}",
+                    "peers of `{protocol}` accept no request `{kind}`: there are {}",
                     kinds.join(", ")
                 ),
             };

@@ -223,6 +223,7 @@ impl Kademlia {
         if holders.is_empty() {
             let why = match report.hops {
                 0 => "no peer has answered",
+                // Recorded text: the closest peers have no provider record.
                 _ => "those nearest do not know",
             };
             self.finds.not_found(id, why, cx);

@@ -201,6 +201,7 @@ impl Law<Mail, Heard<Mail>> for Guarantee {
 
     fn says(&self) -> &'static str {
         match self.name {
+            // "Handed over" means delivered to the application.
             AT_MOST_ONCE => "no message is handed over twice",
             DURABLE_DELIVERY => "a message reported as delivered is on the receiver's disk",
             _ => "what is on the sender's disk arrives, once the network has healed",

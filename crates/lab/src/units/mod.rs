@@ -142,7 +142,7 @@ impl FromStr for Size {
         let bytes = Scaled::read(text, "size", &units)?.whole();
         u64::try_from(bytes)
             .map(Self)
-            .map_err(|_| format!("`{text}` is more than 64 bits can count: write a smaller size"))
+            .map_err(|_| format!("`{text}` is too large for 64 bits: write a smaller size"))
     }
 }
 

@@ -139,5 +139,5 @@ impl Messenger {
 pub(super) fn fatal<T>(
     result: Result<T, impl std::error::Error + Send + Sync + 'static>,
 ) -> Result<T, Failure> {
-    result.while_doing(|| "go on with the chat".to_owned())
+    result.while_doing(|| "continue the chat".to_owned())
 }

@@ -224,7 +224,7 @@ async fn discover(args: &ChatArgs, output: Output) -> Result<(), Failure> {
             received: PathBuf::new(),
             config,
         });
-        let lan = lan.while_doing(|| "look who is there".to_owned())?;
+        let lan = lan.while_doing(|| "list who is online".to_owned())?;
         (Messenger::Lan(Box::new(lan)), DISCOVERY_TIME)
     };
     let until = Instant::now() + wait;

@@ -126,7 +126,7 @@ fn prepare(out: &Path, file: Option<&Path>) -> io::Result<()> {
     let is_demo = out.join("real").is_dir();
     let mut outputs = OUTPUTS.iter().chain([&ARCHIVE]).map(|name| out.join(name));
     if let Some(other) = outputs.find(|path| !is_demo && path.exists()) {
-        return refuse(&other, "is not of a demo");
+        return refuse(&other, "was not created by a demo");
     }
     let outputs = OUTPUTS.map(|name| out.join(name));
     let outputs: Vec<&Path> = outputs.iter().map(PathBuf::as_path).collect();

@@ -88,7 +88,7 @@ fn noise_is_not_significant_and_the_needed_runs_are_reported() {
     let found = against(&draw(), &draw(), 0.95, Intervals::Student);
     assert!(!found.differs(), "{found:?}");
     assert!(found.needed > 10, "{found:?}");
-    assert!(found.to_string().starts_with("no difference can be told"));
+    assert!(found.to_string().starts_with("no significant difference"));
 }
 
 #[test]

@@ -45,6 +45,7 @@ impl fmt::Display for Fault {
                     write!(f, "restart {who} without their state")
                 }
                 PeerTrouble::Freeze => write!(f, "freeze {who}"),
+                // "Over everything" means processing time per message, timer and command.
                 PeerTrouble::Slow { each } => write!(f, "slow {who}: {each} over everything"),
                 PeerTrouble::Clock { skew, drift_ppm } => {
                     write!(f, "clock {who}: jumps {skew}, drifts {drift_ppm} ppm")
