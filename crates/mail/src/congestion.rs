@@ -4,13 +4,13 @@
 //! TCP (Wei et al.). `product` is the bandwidth-delay product:
 //!
 //! ```text
-//!   product = rate × shortest round trip        window = product + max(product / 4, headroom)
+//!   product = rate × minimum RTT        window = product + max(product / 4, headroom)
 //! ```
 //!
 //! While the link has capacity to spare, the rate is a window per round trip, so the window grows.
 //! Once the link is full, the rate stops rising, and the bytes beyond `product` wait in the
 //! bottleneck queue. Loss may mean that this queue is too short, so it halves the headroom, at most
-//! once for a window. The product then follows the latest rate instead of the highest, and shrinks
+//! once for a window. The BDP then follows the latest rate instead of the highest, and shrinks
 //! no further, because random loss on a radio link is no reason to send less than the link
 //! delivers. After an idle period, a window is paced over a round trip.
 //!

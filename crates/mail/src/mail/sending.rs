@@ -5,7 +5,7 @@
 //! ```text
 //!             ┌───────────── a sign of life ───────────┐
 //!             ▼                                        │
-//!   probing: one message goes ahead ──4 × no answer──▶ silent: looked for after 1 s, 2 s … 5 min
+//!   probing: one message in flight ───4 × no answer──▶ silent: retried after 1 s, 2 s … 5 min
 //!             │           ▲                            ▲
 //!          an answer      └── 4 × no answer ───────────┤
 //!             ▼                                        │
