@@ -381,7 +381,7 @@ impl<'s, S: System> World<'s, S> {
     pub(crate) fn actions(&self, row: &Row, faults: &[Surprise]) -> Vec<Action> {
         match self.crossing(row).next() {
             Some(packet) => vec![Action::Drop { packet }],
-            None => self.closing_streams(row, self.options(row, faults)),
+            None => self.defer_restarts(row, self.options(row, faults)),
         }
     }
 

@@ -1,14 +1,14 @@
 //! [`Congestion`]: congestion control for one path.
 //!
 //! The window follows the delivery rate and the minimum RTT, as in BBR (Cardwell et al.) and FAST
-//! TCP (Wei et al.). `product` is the bandwidth-delay product:
+//! TCP (Wei et al.). `bdp` is the bandwidth-delay product:
 //!
 //! ```text
-//!   product = rate × minimum RTT        window = product + max(product / 4, headroom)
+//!   bdp = rate × minimum RTT        window = bdp + max(bdp / 4, headroom)
 //! ```
 //!
 //! While the link has capacity to spare, the rate is a window per round trip, so the window grows.
-//! Once the link is full, the rate stops rising, and the bytes beyond `product` wait in the
+//! Once the link is full, the rate stops rising, and the bytes beyond `bdp` wait in the
 //! bottleneck queue. Loss may mean that this queue is too short, so it halves the headroom, at most
 //! once for a window. The BDP then follows the latest rate instead of the highest, and shrinks
 //! no further, because random loss on a radio link is no reason to send less than the link
@@ -47,12 +47,12 @@ const MAX_LOSSES: u32 = 6;
 /// The minimum number of rounds per window, so that one lost response does not stall it.
 const ROUNDS: usize = 4;
 /// The minimum size of a round in units: in general, and if that many fit into one frame.
-const SHORTEST_ROUND: (usize, usize) = (4, 16);
+const MIN_ROUND: (usize, usize) = (4, 16);
 /// The minimum sampling period. A period also lasts at least four RTTs, and the rate is the maximum
 /// over the last two.
 const MIN_PERIOD: Duration = Duration::from_millis(200);
 /// The minimum queue limit in units. A loss behind a shorter queue counts as random.
-const SHORTEST_QUEUE: usize = 6;
+const MIN_QUEUE: usize = 6;
 /// The minimum RTT is remeasured once both this time and this many RTTs have passed.
 const REMEASURE: (Duration, u32) = (Duration::from_secs(10), 64);
 /// The maximum number of unacknowledged marks.
@@ -140,8 +140,8 @@ impl Congestion {
             .map_or(window, |limit| window.min(limit as usize));
         let share = window.div_ceil(ROUNDS * UNIT);
         // On a very slow link, the rounds of a few senders would fill a gateway's queue.
-        let shortest = SHORTEST_ROUND.0.min(limits.round / ROUNDS);
-        share.max(limits.frame.clamp(shortest, SHORTEST_ROUND.1))
+        let min_round = MIN_ROUND.0.min(limits.round / ROUNDS);
+        share.max(limits.frame.clamp(min_round, MIN_ROUND.1))
     }
 
     fn window(&self, limits: Limits, now: Time) -> u64 {
@@ -157,12 +157,12 @@ impl Congestion {
             .max((least * UNIT) as u64);
         let smallest = (least.min(MIN_HEADROOM) * UNIT) as u64;
         let headroom = (headroom >> self.losses).max(smallest);
-        let product = bytes_in(self.shortest.unwrap_or_default()).min(MAX_WINDOW);
+        let bdp = bytes_in(self.shortest.unwrap_or_default()).min(MAX_WINDOW);
         if self.is_draining {
-            return (product / 2).max(smallest);
+            return (bdp / 2).max(smallest);
         }
-        let queued = headroom.max(product / 4);
-        (product + queued.min(self.queue_limit.unwrap_or(queued))).min(MAX_WINDOW)
+        let queued = headroom.max(bdp / 4);
+        (bdp + queued.min(self.queue_limit.unwrap_or(queued))).min(MAX_WINDOW)
     }
 
     /// Returns the delivery rate. It is zero on an idle path, which restarts with a small window.
@@ -260,7 +260,7 @@ impl Congestion {
         let at = self.marks.iter().rposition(|it| is_answered(&it.frame))?;
         let mark @ Mark { frame, .. } = self.marks[at];
         // The units before these belong to an earlier mark.
-        let units = (mark.bytes as usize).div_ceil(UNIT).min(SHORTEST_ROUND.1);
+        let units = (mark.bytes as usize).div_ceil(UNIT).min(MIN_ROUND.1);
         let mut before = (frame.unit + 1).saturating_sub(units as u32)..frame.unit;
         let has_loss = self.settle(at, is_answered) || !before.all(&has_arrived);
         let rtt = now.since(frame.sent.filter(|sent| *sent >= self.measured)?);
@@ -270,8 +270,8 @@ impl Congestion {
         let bytes = self.delivered - mark.delivered;
         self.measure(bytes, rtt.max(Duration::from_micros(1)), now);
         // A slow disk does not mean that the link is saturated.
-        if let Some(shortest) = self.shortest.filter(|_| !frame.is_delayed) {
-            self.full_since = (rtt > shortest * 9 / 8).then(|| self.full_since.unwrap_or(now));
+        if let Some(min_rtt) = self.shortest.filter(|_| !frame.is_delayed) {
+            self.full_since = (rtt > min_rtt * 9 / 8).then(|| self.full_since.unwrap_or(now));
         }
         Some((bytes as usize, rtt))
     }
@@ -312,7 +312,7 @@ impl Congestion {
     fn back_off(&mut self, rtt: Duration, now: Time) {
         let waited = rtt.saturating_sub(self.shortest.unwrap_or(rtt));
         let queued = (self.rate(now) as f64 * waited.as_secs_f64()) as u64;
-        let least = (SHORTEST_QUEUE * UNIT) as u64;
+        let least = (MIN_QUEUE * UNIT) as u64;
         self.queue_limit = match queued > least {
             true => Some((queued.min(self.queue_limit.unwrap_or(queued)) * 2 / 3).max(least)),
             // The link loses frames at random, so the earlier losses may have been random too.
@@ -336,10 +336,10 @@ impl Congestion {
             self.shortest = None;
             self.measured = now - rtt;
         }
-        let shortest = self.shortest.map_or(rtt, |old| old.min(rtt));
-        self.shortest = Some(shortest);
+        let min_rtt = self.shortest.map_or(rtt, |old| old.min(rtt));
+        self.shortest = Some(min_rtt);
         // The path may have become longer, and its queue too.
-        if now >= self.measured + REMEASURE.0.max(shortest * REMEASURE.1) {
+        if now >= self.measured + REMEASURE.0.max(min_rtt * REMEASURE.1) {
             (self.is_draining, self.measured) = (true, now);
             self.is_reordering = false;
             self.losses = self.losses.saturating_sub(1);

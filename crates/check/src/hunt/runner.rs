@@ -212,7 +212,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     pub(super) fn can_arrive(&self, index: usize) -> bool {
         let in_flight = &self.run.in_flight;
         self.is_clear(&in_flight[index], in_flight[..index].iter())
-            || (self.world).can_pass_packets(&self.run.row, in_flight[index].packet)
+            || (self.world).can_overtake(&self.run.row, in_flight[index].packet)
     }
 
     /// Returns the index of a message on a stream to `peer` while it is down. That message has to

@@ -22,18 +22,18 @@ impl<S: System> World<'_, S> {
 
     /// Returns whether a stream's message can be refused before those ahead of it on a FIFO link.
     /// Those that are not streamed may still reach the peer after its restart.
-    pub(crate) fn can_pass_packets(&self, row: &Row, packet: u32) -> bool {
+    pub(crate) fn can_overtake(&self, row: &Row, packet: u32) -> bool {
         self.model.fifo && self.is_refused(row, packet)
     }
 
     /// Makes each restart in `all` wait for the end of the streams to its peer. The restart stays
     /// [pending](Self::pending) meanwhile, so a cycle without it is not fair.
-    pub(super) fn closing_streams(&self, row: &Row, mut all: Vec<Action>) -> Vec<Action> {
+    pub(super) fn defer_restarts(&self, row: &Row, mut all: Vec<Action>) -> Vec<Action> {
         let packets = row.packets.iter().copied();
         for packet in packets.filter(|it| self.is_refused(row, *it)) {
             let peer = self.packet(packet).to as u32;
             all.retain(|action| *action != Action::Start { peer });
-            if self.packet(packet).position > 0 && self.can_pass_packets(row, packet) {
+            if self.packet(packet).position > 0 && self.can_overtake(row, packet) {
                 let copy = false;
                 all.push(Action::Deliver { packet, copy });
             }

@@ -17,7 +17,7 @@ const BURST: Duration = Duration::from_millis(5);
 const FRAMES_PER_SECOND: usize = 4;
 /// Maximum duration of the first round of an envelope, and the minimum number of units in it.
 const ROUND_SECS: usize = 16;
-const SHORTEST_ROUND: usize = 4;
+const MIN_ROUND: usize = 4;
 /// An acknowledgement may come later by the time of this many frames: the frame itself, one that
 /// the receiver has begun to send, and the acknowledgement.
 const SLACK_FRAMES: usize = 3;
@@ -98,7 +98,7 @@ impl Link {
         let round = self.bytes_in(ROUND_SECS).unwrap_or_default() / UNIT;
         Limits {
             frame,
-            round: round.clamp(SHORTEST_ROUND, INITIAL_UNITS),
+            round: round.clamp(MIN_ROUND, INITIAL_UNITS),
             slack: self
                 .time_for(SLACK_FRAMES * frame * UNIT)
                 .min(LONGEST_SLACK),
