@@ -291,11 +291,11 @@ fn open_bundle(
     }
     // A file may be old, so it does not show which card its sender has now.
     let path = None;
-    let is_newest = false;
+    let uses_current_key = false;
     let origin = Origin {
         peer,
         path,
-        is_newest,
+        uses_current_key,
         is_fresh: false,
     };
     Ok((origin, envelope.items))

@@ -43,7 +43,7 @@ const MAX_BURST: usize = 768 << 10;
 /// The minimum headroom after losses, in units.
 const MIN_HEADROOM: usize = 12;
 /// The maximum number of halvings. Each remeasurement of the minimum RTT undoes one.
-const MAX_LOSSES: u32 = 6;
+const MAX_HALVINGS: u32 = 6;
 /// The minimum number of rounds per window, so that one lost response does not stall it.
 const ROUNDS: usize = 4;
 /// The minimum size of a round in units: in general, and if that many fit into one frame.
@@ -69,11 +69,11 @@ pub(crate) struct Congestion {
     in_flight: u64,
     marks: VecDeque<Mark>,
     /// The earliest time for the next round.
-    paced: Time,
-    /// The minimum RTT of the frames sent since `measured`.
-    shortest: Option<Duration>,
+    next_send_at: Time,
+    /// The minimum RTT of the frames sent since `min_rtt_since`.
+    min_rtt: Option<Duration>,
     /// The start of the current measurement of the minimum RTT.
-    measured: Time,
+    min_rtt_since: Time,
     /// Whether the queue is being emptied, so that the next round measures the path alone.
     is_draining: bool,
     /// The rates in bytes per second of the previous and the current period, and the current
@@ -81,17 +81,17 @@ pub(crate) struct Congestion {
     rates: [u64; 2],
     period: (Time, Duration),
     /// The number of times that the headroom is halved.
-    losses: u32,
+    halvings: u32,
     /// The maximum bytes in the link's queue. `None` if no overflow has been observed.
     queue_limit: Option<u64>,
     /// The value of `sent` at the last halving. Losses of earlier bytes belong to the same event.
-    halved: u64,
+    recovery_point: u64,
     /// The last envelope that was declared lost, until it is retransmitted.
-    suspect: Option<u64>,
-    /// Whether reordering was observed since `measured`, so that a gap does not imply a loss.
+    last_lost: Option<u64>,
+    /// Whether reordering was seen since `min_rtt_since`, so that a gap does not imply a loss.
     is_reordering: bool,
     /// The time since which RTT samples have shown the link to be saturated.
-    full_since: Option<Time>,
+    saturated_since: Option<Time>,
 }
 
 /// The last frame of a round that elicits a response.
@@ -129,7 +129,7 @@ impl Congestion {
 
     /// Returns when another round may be sent, or `None` if the window is full.
     pub(crate) fn opens_at(&self, limits: Limits, now: Time) -> Option<Time> {
-        (self.in_flight < self.window(limits, now)).then_some(self.paced)
+        (self.in_flight < self.window(limits, now)).then_some(self.next_send_at)
     }
 
     /// Returns the number of units in a round.
@@ -156,8 +156,8 @@ impl Congestion {
             .min(burst(limits) as u64)
             .max((least * UNIT) as u64);
         let smallest = (least.min(MIN_HEADROOM) * UNIT) as u64;
-        let headroom = (headroom >> self.losses).max(smallest);
-        let bdp = bytes_in(self.shortest.unwrap_or_default()).min(MAX_WINDOW);
+        let headroom = (headroom >> self.halvings).max(smallest);
+        let bdp = bytes_in(self.min_rtt.unwrap_or_default()).min(MAX_WINDOW);
         if self.is_draining {
             return (bdp / 2).max(smallest);
         }
@@ -174,18 +174,18 @@ impl Congestion {
     }
 
     /// Returns for how long the link has been full.
-    pub(crate) fn full_for(&self, now: Time) -> Duration {
-        let since = self.full_since.filter(|_| self.rate(now) > 0);
+    pub(crate) fn saturated_for(&self, now: Time) -> Duration {
+        let since = self.saturated_since.filter(|_| self.rate(now) > 0);
         since.map_or(Duration::ZERO, |since| now.since(since))
     }
 
     /// Counts a round, and returns the total of bytes sent.
     pub(crate) fn send(&mut self, bytes: usize, limits: Limits, now: Time) -> u64 {
         let share = |bytes: usize| bytes as f64 / self.window(limits, now) as f64;
-        let time_for = |bytes| self.shortest.unwrap_or_default().mul_f64(share(bytes));
+        let time_for = |bytes| self.min_rtt.unwrap_or_default().mul_f64(share(bytes));
         // Two rounds may leave at once, because timers are coarse.
         let ahead = time_for(2 * self.round(limits, now) * UNIT);
-        self.paced = self.paced.max(now - ahead) + time_for(bytes);
+        self.next_send_at = self.next_send_at.max(now - ahead) + time_for(bytes);
         self.sent += bytes as u64;
         self.in_flight += bytes as u64;
         self.sent
@@ -203,7 +203,7 @@ impl Congestion {
 
     /// Records that the last frame sent elicits a response.
     pub(crate) fn mark(&mut self, frame: RoundEnd) {
-        self.suspect
+        self.last_lost
             .take_if(|envelope_id| *envelope_id == frame.envelope_id);
         if self.marks.len() == MAX_MARKS
             && let Some(oldest) = self.marks.pop_front()
@@ -251,9 +251,9 @@ impl Congestion {
         has_arrived: impl Fn(u32) -> bool,
         now: Time,
     ) -> Option<(usize, Duration)> {
-        if self.suspect.take_if(|it| *it == envelope_id).is_some() {
+        if self.last_lost.take_if(|it| *it == envelope_id).is_some() {
             self.is_reordering = true;
-            self.losses = self.losses.saturating_sub(1);
+            self.halvings = self.halvings.saturating_sub(1);
             self.queue_limit = None;
         }
         let is_answered = |it: &RoundEnd| it.envelope_id == envelope_id && has_arrived(it.unit);
@@ -263,15 +263,16 @@ impl Congestion {
         let units = (mark.bytes as usize).div_ceil(UNIT).min(MIN_ROUND.1);
         let mut before = (frame.unit + 1).saturating_sub(units as u32)..frame.unit;
         let has_loss = self.settle(at, is_answered) || !before.all(&has_arrived);
-        let rtt = now.since(frame.sent.filter(|sent| *sent >= self.measured)?);
-        if has_loss && mark.end > self.halved {
+        let rtt = now.since(frame.sent.filter(|sent| *sent >= self.min_rtt_since)?);
+        if has_loss && mark.end > self.recovery_point {
             self.back_off(rtt, now);
         }
         let bytes = self.delivered - mark.delivered;
         self.measure(bytes, rtt.max(Duration::from_micros(1)), now);
         // A slow disk does not mean that the link is saturated.
-        if let Some(min_rtt) = self.shortest.filter(|_| !frame.is_delayed) {
-            self.full_since = (rtt > min_rtt * 9 / 8).then(|| self.full_since.unwrap_or(now));
+        if let Some(min_rtt) = self.min_rtt.filter(|_| !frame.is_delayed) {
+            self.saturated_since =
+                (rtt > min_rtt * 9 / 8).then(|| self.saturated_since.unwrap_or(now));
         }
         Some((bytes as usize, rtt))
     }
@@ -294,7 +295,7 @@ impl Congestion {
             }
             has_loss = true;
             if frame.is_delayed && frame.sent.is_some() && frame.envelope_id != last.envelope_id {
-                self.suspect = Some(frame.envelope_id);
+                self.last_lost = Some(frame.envelope_id);
             }
         }
         for mark in overtaken.into_iter().rev() {
@@ -302,15 +303,15 @@ impl Congestion {
         }
         // Once the envelope is retransmitted, its acknowledgement is ambiguous, and cannot show
         // that the loss was spurious.
-        self.suspect = self
-            .suspect
+        self.last_lost = self
+            .last_lost
             .filter(|envelope_id| !self.awaits(*envelope_id));
         has_loss
     }
 
     /// Reacts to a loss that was detected with this RTT.
     fn back_off(&mut self, rtt: Duration, now: Time) {
-        let waited = rtt.saturating_sub(self.shortest.unwrap_or(rtt));
+        let waited = rtt.saturating_sub(self.min_rtt.unwrap_or(rtt));
         let queued = (self.rate(now) as f64 * waited.as_secs_f64()) as u64;
         let least = (MIN_QUEUE * UNIT) as u64;
         self.queue_limit = match queued > least {
@@ -318,31 +319,31 @@ impl Congestion {
             // The link loses frames at random, so the earlier losses may have been random too.
             false => self.queue_limit.map(|limit| (limit * 2).min(MAX_WINDOW)),
         };
-        self.halved = self.sent;
+        self.recovery_point = self.sent;
         // The highest rate may be that of a burst, which a token bucket lets pass.
-        (self.losses, self.rates) = ((self.losses + 1).min(MAX_LOSSES), [0; 2]);
+        (self.halvings, self.rates) = ((self.halvings + 1).min(MAX_HALVINGS), [0; 2]);
     }
 
     fn measure(&mut self, bytes: u64, rtt: Duration, now: Time) {
         let (mut start, length) = self.period;
         if now >= start + length * 2 {
-            (self.rates, start, self.full_since) = ([0; 2], now, None);
+            (self.rates, start, self.saturated_since) = ([0; 2], now, None);
         } else if now >= start + length {
             (self.rates, start) = ([self.rates[1], 0], now);
         }
         self.period = (start, (rtt * 4).max(MIN_PERIOD));
         self.rates[1] = self.rates[1].max((bytes as f64 / rtt.as_secs_f64()) as u64);
-        if self.shortest.is_none() || core::mem::take(&mut self.is_draining) {
-            self.shortest = None;
-            self.measured = now - rtt;
+        if self.min_rtt.is_none() || core::mem::take(&mut self.is_draining) {
+            self.min_rtt = None;
+            self.min_rtt_since = now - rtt;
         }
-        let min_rtt = self.shortest.map_or(rtt, |old| old.min(rtt));
-        self.shortest = Some(min_rtt);
+        let min_rtt = self.min_rtt.map_or(rtt, |old| old.min(rtt));
+        self.min_rtt = Some(min_rtt);
         // The path may have become longer, and its queue too.
-        if now >= self.measured + REMEASURE.0.max(min_rtt * REMEASURE.1) {
-            (self.is_draining, self.measured) = (true, now);
+        if now >= self.min_rtt_since + REMEASURE.0.max(min_rtt * REMEASURE.1) {
+            (self.is_draining, self.min_rtt_since) = (true, now);
             self.is_reordering = false;
-            self.losses = self.losses.saturating_sub(1);
+            self.halvings = self.halvings.saturating_sub(1);
             self.queue_limit = self.queue_limit.map(|it| (it + it / 4).min(MAX_WINDOW));
         }
     }

@@ -53,7 +53,7 @@ struct Dial {
     /// The card to challenge: the last one received, or at first that of the pinned contact.
     card: Option<Card>,
     /// Whether a card has arrived during this dial, so that `card` is not just the pinned one.
-    is_card_shown: bool,
+    has_received_card: bool,
     /// Fragments of what may be the proof.
     reassembly: Reassembly,
     failures: BTreeMap<Path, String>,
@@ -216,7 +216,7 @@ impl<P: Host> Layer<'_, P> {
             deadline: cx.now() + timeout,
             challenge: Id::of(&[&self.mail.identity.draw(cx.rng())]),
             card: contact.map(|contact| contact.card.clone()),
-            is_card_shown: false,
+            has_received_card: false,
             reassembly: Reassembly::default(),
             failures: BTreeMap::new(),
         };
@@ -251,7 +251,7 @@ impl<P: Host> Layer<'_, P> {
         if card.key == self.mail.identity.key() {
             // Any other card of this peer was returned by a contact, in case this peer was restored
             // from a backup: see `Mail::on_own_card`.
-            if !dial.is_card_shown && card == self.mail.identity.card(card.is_private) {
+            if !dial.has_received_card && card == self.mail.identity.card(card.is_private) {
                 self.finish_dial(tag, Err(Failure::Itself), cx);
             }
             return;
@@ -259,7 +259,7 @@ impl<P: Host> Layer<'_, P> {
         if let Err(failure) = self.state.pins.check(&dial.name, card.key) {
             return self.finish_dial(tag, Err(failure), cx);
         }
-        dial.is_card_shown = true;
+        dial.has_received_card = true;
         if dial.card.as_ref() != Some(card) {
             dial.card = Some(card.clone());
             let id = dial.challenge;
@@ -343,7 +343,7 @@ impl Dial {
     }
 
     fn timed_out(&self) -> Failure {
-        match self.card.as_ref().filter(|_| self.is_card_shown) {
+        match self.card.as_ref().filter(|_| self.has_received_card) {
             Some(card) => Failure::Unproved(card.key),
             None => Failure::Silent(self.failures.values().cloned().collect()),
         }

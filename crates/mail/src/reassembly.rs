@@ -29,7 +29,7 @@ struct Partial {
     units: BTreeMap<u32, Bytes>,
     bytes: usize,
     /// The value of `Reassembly::parts` at the latest fragment, for LRU eviction.
-    touched: u64,
+    last_used: u64,
 }
 
 /// The acknowledgements for an envelope, each with its refusal if it is one.
@@ -58,7 +58,7 @@ pub(crate) struct Reassembly {
     /// The number of fragments received, which serves as a logical clock.
     parts: u64,
     /// The time of the last sweep, and `parts` then.
-    swept: (Time, u64),
+    last_sweep: (Time, u64),
     /// The number of envelopes that were dropped for lack of room, and are not reported yet.
     pub(crate) evicted: usize,
     /// The most recently completed envelopes, with their senders and acknowledgements.
@@ -103,7 +103,7 @@ impl Reassembly {
         }
         self.parts += 1;
         let partial = self.envelopes.entry((from, envelope_id)).or_default();
-        partial.touched = self.parts;
+        partial.last_used = self.parts;
         for (at, start) in (unit..).zip((0..bytes.len()).step_by(UNIT)) {
             let bytes = bytes.slice(start..bytes.len().min(start + UNIT));
             let length = bytes.len();
@@ -130,10 +130,10 @@ impl Reassembly {
 
     /// Forgets the abandoned envelopes.
     pub(crate) fn sweep(&mut self, now: Time) {
-        let (last, parts) = self.swept;
+        let (last, parts) = self.last_sweep;
         if last + ABANDON_TIMEOUT <= now {
-            self.swept = (now, self.parts);
-            for (_, partial) in self.envelopes.extract_if(.., |_, it| it.touched <= parts) {
+            self.last_sweep = (now, self.parts);
+            for (_, partial) in self.envelopes.extract_if(.., |_, it| it.last_used <= parts) {
                 self.bytes -= partial.bytes;
             }
         }
@@ -161,7 +161,7 @@ impl Reassembly {
         };
         while path_bytes(self) > MAX_BYTES_PER_PATH {
             let all = self.envelopes.range((from, 0)..=(from, u64::MAX));
-            let oldest = all.min_by_key(|(_, partial)| partial.touched);
+            let oldest = all.min_by_key(|(_, partial)| partial.last_used);
             let Some(oldest) = oldest.map(|(key, _)| *key) else {
                 return;
             };
@@ -172,7 +172,7 @@ impl Reassembly {
             let oldest = self
                 .envelopes
                 .iter()
-                .min_by_key(|(_, partial)| partial.touched);
+                .min_by_key(|(_, partial)| partial.last_used);
             let Some(oldest) = oldest.map(|(key, _)| *key) else {
                 return;
             };

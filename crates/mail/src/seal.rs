@@ -170,7 +170,7 @@ pub(crate) struct Opened {
     /// The plaintext.
     pub(crate) text: Vec<u8>,
     /// Whether it was encrypted for the current key.
-    pub(crate) is_newest: bool,
+    pub(crate) uses_current_key: bool,
     /// Whether its nonce exceeds all earlier ones of the cached session. A replay's does not.
     pub(crate) is_fresh: bool,
 }
@@ -220,7 +220,7 @@ impl Session {
             from: self.from,
             text,
             is_fresh,
-            is_newest: self.key == ring.newest().number,
+            uses_current_key: self.key == ring.newest().number,
         })
     }
 }

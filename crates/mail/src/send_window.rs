@@ -33,14 +33,14 @@ pub(crate) struct SendWindow {
     pub(crate) deadline: Option<Time>,
     pub(crate) timeout: Duration,
     /// The send time of a round that waits only for pacing.
-    pub(crate) resumes: Option<Time>,
+    pub(crate) resumes_at: Option<Time>,
     /// The time of the last answer, and the sum of the timeouts since.
     pub(crate) answered: Time,
     pub(crate) waited: Duration,
     /// The send time of the round that had the first of those timeouts.
     pub(crate) overdue: Option<Time>,
     /// The latest round trip, which includes the wait in all queues along the path.
-    pub(crate) round_trip: Duration,
+    pub(crate) latest_rtt: Duration,
 }
 
 /// The plain or the private batches for one contact. They leave in order, by one path at a time.
@@ -62,7 +62,7 @@ pub(crate) struct BatchQueue {
     pub(crate) is_counted: bool,
     pub(crate) switch: Option<Switch>,
     /// The time when an earlier path last showed progress.
-    pub(crate) progressed: Time,
+    pub(crate) last_progress: Time,
 }
 
 /// The control item of some transient publications.
@@ -157,7 +157,7 @@ impl SendWindow {
     pub(crate) fn slack(&self, limits: Limits) -> Duration {
         match limits.slack.is_zero() {
             true => Duration::ZERO,
-            false => limits.slack.max(self.round_trip) * 2,
+            false => limits.slack.max(self.latest_rtt) * 2,
         }
     }
 
@@ -173,7 +173,7 @@ impl SendWindow {
             .take_if(|end| self.congestion.has_settled(*end));
         (self.answered, self.waited, self.deadline) = (now, Duration::ZERO, None);
         self.overdue = None;
-        self.round_trip = sample.map_or(self.round_trip, |(_, rtt)| rtt);
+        self.latest_rtt = sample.map_or(self.latest_rtt, |(_, rtt)| rtt);
         sample
     }
 

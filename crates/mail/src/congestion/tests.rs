@@ -97,7 +97,7 @@ fn the_losses_of_one_window_halve_the_headroom_once() {
     let mut now = Time::ZERO;
     // Each window has four rounds of four units. A lost unit stays missing in later answers.
     let lost = [14, 33, 37, 46, 49];
-    for (window, losses) in [(0, 1), (1, 1), (2, 2), (3, 3), (4, 3)] {
+    for (window, halvings) in [(0, 1), (1, 1), (2, 2), (3, 3), (4, 3)] {
         let ends = [3, 7, 11, 15].map(|unit| 16 * window + unit);
         for unit in ends {
             congestion.send(4 * UNIT, limits, now);
@@ -107,7 +107,7 @@ fn the_losses_of_one_window_halve_the_headroom_once() {
         for end in ends {
             congestion.acknowledge(0, |unit| unit <= end && !lost.contains(&unit), now);
         }
-        assert_eq!(congestion.losses, losses, "window {window}");
+        assert_eq!(congestion.halvings, halvings, "window {window}");
         assert!(congestion.rate(now) >= 160 * UNIT as u64 * 9 / 10);
     }
 }
@@ -115,7 +115,7 @@ fn the_losses_of_one_window_halve_the_headroom_once() {
 #[test]
 fn an_answer_accounts_only_for_what_its_frame_cannot_have_overtaken() {
     // The second frame is urgent, and is answered first.
-    for (is_delayed, may_overtake, in_flight, losses) in [
+    for (is_delayed, may_overtake, in_flight, halvings) in [
         ([false, false], false, 0, 1),
         ([true, true], false, 0, 1),
         ([true, false], false, 0, 0),
@@ -132,8 +132,8 @@ fn an_answer_accounts_only_for_what_its_frame_cannot_have_overtaken() {
             });
         }
         congestion.acknowledge(1, |_| true, Time::from_millis(1));
-        let found = (congestion.in_flight as usize, congestion.losses);
-        assert_eq!(found, (in_flight, losses), "{is_delayed:?}");
+        let found = (congestion.in_flight as usize, congestion.halvings);
+        assert_eq!(found, (in_flight, halvings), "{is_delayed:?}");
         assert_eq!(congestion.has_settled(UNIT as u64), in_flight == 0);
     }
 }
@@ -160,5 +160,5 @@ fn a_forgotten_envelope_leaves_the_window_and_holds_up_no_other_lane() {
     assert!(!congestion.has_settled(2 * UNIT as u64));
     congestion.forget(0);
     assert!(congestion.has_settled(2 * UNIT as u64));
-    assert_eq!((congestion.in_flight, congestion.losses), (0, 0));
+    assert_eq!((congestion.in_flight, congestion.halvings), (0, 0));
 }

@@ -52,7 +52,7 @@ pub(super) struct Client {
     is_private: bool,
     pub(super) link: Advert,
     /// The timestamp of its last hello.
-    stamp: u64,
+    timestamp: u64,
     expires: Time,
     /// The earliest time at which the client is sent another refusal.
     next_refusal: Time,
@@ -110,14 +110,14 @@ impl<P: Host> Layer<'_, P> {
         if known.is_none() && gateway.clients.len() >= MAX_CLIENTS {
             return self.mail.note_overflow("gateway_client", cx);
         }
-        if known.is_some_and(|client| hello.stamp <= client.stamp) {
+        if known.is_some_and(|client| hello.timestamp <= client.timestamp) {
             return;
         }
         let is_new = known.is_none_or(|client| !client.feed.continues(hello));
         if is_new && hello.page > 0 {
             let unknown = Update {
                 session: hello.session,
-                echo: hello.stamp,
+                echo: hello.timestamp,
                 ..Update::default()
             };
             self.send_packet(from, path, &Packet::Update(unknown), cx);
@@ -139,7 +139,7 @@ impl<P: Host> Layer<'_, P> {
             carrier,
             is_private: cx.config().is_private(path),
             link,
-            stamp: hello.stamp,
+            timestamp: hello.timestamp,
             expires: cx.now() + hello.life,
             next_refusal: Time::ZERO,
             feed,
@@ -153,7 +153,7 @@ impl<P: Host> Layer<'_, P> {
             self.neighbours_changed(cx);
         }
         self.start_pages(&[from], cx.now());
-        self.send_update(from, hello.stamp, cx);
+        self.send_update(from, hello.timestamp, cx);
         self.set_sweep(cx);
     }
 
@@ -166,7 +166,7 @@ impl<P: Host> Layer<'_, P> {
             client.next_refusal = cx.now() + REFUSAL_INTERVAL;
             let path = client.path;
             let session = client.feed.session;
-            let echo = client.stamp;
+            let echo = client.timestamp;
             self.send_packet(
                 key,
                 path,

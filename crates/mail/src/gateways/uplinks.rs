@@ -46,19 +46,19 @@ pub(super) struct Uplink {
     /// The number of the last page that was applied, or zero.
     pub(super) page: u64,
     /// The timestamp of the last hello, in nanoseconds. The gateway echoes it in its answer.
-    stamp: u64,
-    /// The value of `stamp` when the latest answer arrived. A new answer must echo a later one.
-    answered: u64,
+    timestamp: u64,
+    /// The value of `timestamp` when the latest answer arrived. A new answer must echo a later one.
+    timestamp_at_answer: u64,
     /// Whether the timer is the timeout of a hello, rather than the interval before the next.
     is_waiting: bool,
     /// The path of the last hello.
-    tried: Option<Path>,
+    hello_path: Option<Path>,
     /// The number of hellos that have timed out in a row, and the sum of their timeouts.
     attempts: u32,
-    waited: Duration,
+    timeout_sum: Duration,
     /// The minimum keepalive interval, which grows with the size of the group. The hold time in the
     /// last hello (`Hello::life`) covers it.
-    least_interval: Duration,
+    min_interval: Duration,
     /// The number and the delay of the current timer. Timers with other numbers are stale.
     timer: (u64, Duration),
     /// The time of an early hello, unless a packet from the gateway arrives before then.
@@ -77,7 +77,7 @@ impl Uplink {
     }
 
     fn interval(&self, link: &Advert) -> Duration {
-        interval(link).max(self.least_interval)
+        interval(link).max(self.min_interval)
     }
 
     /// Returns whole routes: the gateway, then the peers after it.
@@ -163,7 +163,7 @@ impl<P: Host> Layer<'_, P> {
         let is_private = |path| cx.config().is_private(path);
         // A search on a private path must not trigger traffic on a plain one.
         let would_leak =
-            |it: &Uplink| is_private(path) && it.tried.is_some_and(|it| !is_private(it));
+            |it: &Uplink| is_private(path) && it.hello_path.is_some_and(|it| !is_private(it));
         let uplink = self.state.uplinks.get(&peer);
         if uplink.is_some_and(|uplink| asks && !would_leak(uplink) || !uplink.is_up()) {
             self.send_hello(peer, cx);
@@ -173,7 +173,8 @@ impl<P: Host> Layer<'_, P> {
     /// Checks at once on the gateways at an address that a transport has lost.
     pub(crate) fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, P>) {
         self.neighbours_changed(cx);
-        let is_lost = |it: &Uplink| !it.is_waiting && it.tried.is_some_and(|it| it.peer == peer);
+        let is_lost =
+            |it: &Uplink| !it.is_waiting && it.hello_path.is_some_and(|it| it.peer == peer);
         let uplinks = self.state.uplinks.iter();
         let lost = uplinks.filter_map(|(gateway, uplink)| is_lost(uplink).then_some(*gateway));
         for gateway in lost.collect::<Vec<_>>() {
@@ -211,7 +212,7 @@ impl<P: Host> Layer<'_, P> {
         cx: &mut Cx<'_, P>,
     ) {
         if let Some(uplink) = self.state.uplinks.get_mut(&gateway)
-            && (uplink.session == session && echo >= uplink.answered)
+            && (uplink.session == session && echo >= uplink.timestamp_at_answer)
             && uplink.refused_until <= cx.now()
         {
             let wait = wait.min(LONGEST_REFUSAL);
@@ -232,11 +233,13 @@ impl<P: Host> Layer<'_, P> {
         };
         if core::mem::take(&mut uplink.is_waiting) {
             uplink.attempts = uplink.attempts.saturating_add(1);
-            uplink.waited += uplink.timer.1;
-            if let Some((path, paths)) = uplink.tried.zip(self.mail.contacts.paths_mut(gateway)) {
+            uplink.timeout_sum += uplink.timer.1;
+            if let Some((path, paths)) =
+                uplink.hello_path.zip(self.mail.contacts.paths_mut(gateway))
+            {
                 paths.failed(path, cx.now());
             }
-            if uplink.is_up() && uplink.waited >= DOWN_TIMEOUT && uplink.attempts >= ATTEMPTS {
+            if uplink.is_up() && uplink.timeout_sum >= DOWN_TIMEOUT && uplink.attempts >= ATTEMPTS {
                 self.reset_uplink(gateway, cx);
             }
         }
@@ -258,13 +261,13 @@ impl<P: Host> Layer<'_, P> {
         if uplink.is_automatic {
             // Answers also keep the routes fresh, as announcements do for direct paths.
             let scaled = INTERVAL_PER_MEMBER * self.mail.contacts.len() as u32;
-            uplink.least_interval = scaled.min(cx.config().announce);
+            uplink.min_interval = scaled.min(cx.config().announce);
         }
-        uplink.stamp = cx.now().as_nanos().max(uplink.stamp + 1);
-        uplink.tried = path;
+        uplink.timestamp = cx.now().as_nanos().max(uplink.timestamp + 1);
+        uplink.hello_path = path;
         let hello = Hello {
             session: uplink.session,
-            stamp: uplink.stamp,
+            timestamp: uplink.timestamp,
             page: uplink.page,
             rtt: uplink.link.as_ref().unwrap_or(&properties).rtt,
             life: uplink.interval(&properties) + DOWN_TIMEOUT.max(timeout * ATTEMPTS),
@@ -297,7 +300,7 @@ impl<P: Host> Layer<'_, P> {
         let Some(uplink) = uplink.filter(|uplink| uplink.session == update.session) else {
             return;
         };
-        let is_answer = (uplink.answered + 1..=uplink.stamp).contains(&update.echo);
+        let is_answer = (uplink.timestamp_at_answer + 1..=uplink.timestamp).contains(&update.echo);
         if is_answer && update.page == 0 {
             self.reset_uplink(gateway, cx);
             return self.send_hello(gateway, cx);
@@ -375,8 +378,8 @@ impl<P: Host> Layer<'_, P> {
         if !uplink.is_up() {
             record_step("gateway_up", gateway, cx);
         }
-        (uplink.answered, uplink.is_waiting) = (uplink.stamp, false);
-        (uplink.attempts, uplink.waited) = (0, Duration::ZERO);
+        (uplink.timestamp_at_answer, uplink.is_waiting) = (uplink.timestamp, false);
+        (uplink.attempts, uplink.timeout_sum) = (0, Duration::ZERO);
         set_timer(uplink, gateway, uplink.interval(&link), cx);
         uplink.link.replace(link.clone()) != Some(link)
     }

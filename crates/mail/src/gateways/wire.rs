@@ -77,7 +77,7 @@ pub(super) struct Hello {
     /// A random id, which the client generates whenever it starts with an empty table.
     pub(super) session: u64,
     /// The client's clock in nanoseconds. It grows with each hello, which exposes replays.
-    pub(super) stamp: u64,
+    pub(super) timestamp: u64,
     /// The number of the last page that the client has applied, or zero.
     pub(super) page: u64,
     /// The round-trip time of the link, as the client has measured it.
@@ -145,7 +145,7 @@ impl Packet {
             Self::Hello(it) => {
                 let rtt = millis(it.rtt);
                 let life = millis(it.life);
-                numbers(&[1, it.session, it.stamp, it.page, rtt, life]);
+                numbers(&[1, it.session, it.timestamp, it.page, rtt, life]);
             }
             Self::Update(it) => {
                 numbers(&[2, it.session, it.echo, it.page]);
@@ -219,18 +219,18 @@ impl Packet {
                 _ => {}
             }
         }
-        let [kind, session, stamp, page, rtt, life] = numbers;
+        let [kind, session, timestamp, page, rtt, life] = numbers;
         match kind {
             1 => Ok(Self::Hello(Hello {
                 session,
-                stamp,
+                timestamp,
                 page,
                 rtt: duration(rtt),
                 life: duration(life),
             })),
             2 => Ok(Self::Update(Update {
                 session,
-                echo: stamp,
+                echo: timestamp,
                 page,
                 changes,
             })),
@@ -246,15 +246,15 @@ impl Packet {
             })),
             5 => Ok(Self::Refused {
                 session,
-                echo: stamp,
+                echo: timestamp,
                 wait: duration(rtt),
             }),
             6 => Ok(Self::Neighbours {
-                version: (session, stamp),
+                version: (session, timestamp),
                 list: list.iter().copied().map(u32::from_be_bytes).collect(),
             }),
             7 => Ok(Self::NeighboursAck {
-                version: (session, stamp),
+                version: (session, timestamp),
             }),
             8 if ahead.len() == 2 => Ok(Self::Unanswered {
                 from: ahead[0],

@@ -68,7 +68,7 @@ pub(crate) struct ContactState {
     pub(super) is_friend: bool,
     pub(super) provenance: Provenance,
     /// Whether nothing has arrived from the contact since this peer got its current group secret.
-    pub(super) is_former: bool,
+    pub(super) is_former_member: bool,
     /// The time when a visitor was last seen, or first found absent after a restart.
     pub(super) last_seen: Option<Time>,
     /// Whether the contact has encrypted for this peer's current key, and so needs no card.
@@ -124,7 +124,7 @@ impl ContactState {
             private_search: PrivateSearch::default(),
             is_friend,
             provenance: Provenance::Explicit,
-            is_former: false,
+            is_former_member: false,
             last_seen: None,
             has_our_card: false,
             sealer: None,
@@ -170,7 +170,7 @@ impl ContactState {
         if self.provenance == Provenance::Member {
             put_varint_field(&mut out, 7, 1);
         }
-        if self.is_former {
+        if self.is_former_member {
             put_varint_field(&mut out, 8, 1);
         }
         out
@@ -182,7 +182,7 @@ impl ContactState {
         let mut fields = FieldReader::new(bytes);
         let mut is_untrusted = false;
         let mut is_introduced = false;
-        let mut is_former = false;
+        let mut is_former_member = false;
         let mut other_card = None;
         let mut is_private = false;
         let mut is_member = false;
@@ -195,7 +195,7 @@ impl ContactState {
                 5 => other_card = Card::read(value.bytes().ok()?).ok(),
                 6 => is_private = value.varint().ok()? != 0,
                 7 => is_member = value.varint().ok()? != 0,
-                8 => is_former = value.varint().ok()? != 0,
+                8 => is_former_member = value.varint().ok()? != 0,
                 _ => {}
             }
         }
@@ -209,7 +209,7 @@ impl ContactState {
             other_card,
             is_private,
             provenance,
-            is_former,
+            is_former_member,
             ..Self::new(row, card?, is_friend)
         })
     }
@@ -318,24 +318,25 @@ impl Contacts {
 
     /// Returns whether a peer is a contact, and in a group not just a former member.
     pub(crate) fn is_current(&self, peer: Public) -> bool {
-        self.get(peer).is_some_and(|contact| !contact.is_former)
+        self.get(peer)
+            .is_some_and(|contact| !contact.is_former_member)
     }
 
     /// Sets whether a contact is a former member, and returns whether that changed.
     pub(super) fn set_former(
         &mut self,
         peer: Public,
-        is_former: bool,
+        is_former_member: bool,
         cx: &mut Cx<'_, Mail>,
     ) -> bool {
         let Some(contact) = self
             .known
             .get_mut(&peer)
-            .filter(|contact| contact.is_former != is_former)
+            .filter(|contact| contact.is_former_member != is_former_member)
         else {
             return false;
         };
-        contact.is_former = is_former;
+        contact.is_former_member = is_former_member;
         cx.save((Self::ROW, contact.row), contact.save());
         true
     }

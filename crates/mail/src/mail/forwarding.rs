@@ -188,7 +188,7 @@ impl Mail {
         let origin = Origin {
             peer: opened.from,
             path: None,
-            is_newest: opened.is_newest,
+            uses_current_key: opened.uses_current_key,
             is_fresh: opened.is_fresh,
         };
         Ok((origin, envelope))

@@ -42,7 +42,7 @@ const REPEATED_BYTES: usize = 4 * LARGE;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Backoff {
     /// The number of announcements since the last repetition.
-    waited: u32,
+    announcements: u32,
     /// The number of announcements from the last repetition to the next.
     interval: u32,
 }
@@ -50,10 +50,11 @@ pub(super) struct Backoff {
 impl Backoff {
     /// Counts an announcement, and returns whether a repetition is due.
     fn is_due(&mut self) -> bool {
-        self.waited += 1;
-        let is_due = self.waited >= self.interval;
+        self.announcements += 1;
+        let is_due = self.announcements >= self.interval;
         if is_due {
-            (self.waited, self.interval) = (0, (self.interval * 2).clamp(1, LONGEST_BACKOFF));
+            (self.announcements, self.interval) =
+                (0, (self.interval * 2).clamp(1, LONGEST_BACKOFF));
         }
         is_due
     }

@@ -65,7 +65,7 @@ impl Mail {
         if self.membership.has_warned {
             return None;
         }
-        let former = self.contacts.select(|it| it.is_former);
+        let former = self.contacts.select(|it| it.is_former_member);
         let warning = match former.first() {
             Some(peer) => format!(
                 "the database was used with another invitation or none, and {} of its contacts, \

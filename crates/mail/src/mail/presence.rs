@@ -58,7 +58,7 @@ pub(crate) struct Presence {
     /// The destinations of announcements, by transport.
     targets: BTreeMap<u8, Vec<Peer>>,
     /// The number of periodic announcements so far.
-    announced: usize,
+    announcements: usize,
     /// The earliest time of the next broadcast that searches for a contact.
     next_broadcast: Time,
 }
@@ -71,7 +71,7 @@ impl Presence {
 
     /// Returns whether the first announcements are over, so that the peers nearby have answered.
     pub(crate) const fn has_sent_first_announcements(&self) -> bool {
-        self.announced > FIRST_INTERVALS.len()
+        self.announcements > FIRST_INTERVALS.len()
     }
 
     /// Returns the destinations of announcements on all transports.
@@ -94,10 +94,10 @@ impl Presence {
 impl Mail {
     /// Announces this peer at all targets and to all contacts, and sets the timer again.
     pub(super) fn announce(&mut self, cx: &mut Cx<'_, Self>) {
-        let next = FIRST_INTERVALS.get(self.presence.announced).copied();
+        let next = FIRST_INTERVALS.get(self.presence.announcements).copied();
         cx.wake_in(next.unwrap_or(cx.config().announce), Timer::Announce);
-        let asks = self.presence.announced <= FIRST_INTERVALS.len();
-        self.presence.announced += 1;
+        let asks = self.presence.announcements <= FIRST_INTERVALS.len();
+        self.presence.announcements += 1;
         self.announce_on(false, asks, cx);
         for peer in self.contacts.known.keys() {
             self.announce_to(*peer, asks, cx);

@@ -53,7 +53,7 @@ pub(crate) struct Origin {
     /// The path it arrived on, or `None` if a friend forwarded it.
     pub(crate) path: Option<Path>,
     /// Whether it was encrypted for the current key.
-    pub(crate) is_newest: bool,
+    pub(crate) uses_current_key: bool,
     /// Whether it is known not to be a replay.
     pub(crate) is_fresh: bool,
 }
@@ -198,7 +198,7 @@ impl Mail {
         let origin = Origin {
             peer: opened.from,
             path: Some(path),
-            is_newest: opened.is_newest,
+            uses_current_key: opened.uses_current_key,
             is_fresh: opened.is_fresh,
         };
         let Some(acks) = self.on_envelope(origin, envelope, cx) else {
@@ -243,7 +243,7 @@ impl Mail {
                 return None;
             }
         }
-        self.contacts.get_mut(peer)?.has_our_card |= origin.is_newest;
+        self.contacts.get_mut(peer)?.has_our_card |= origin.uses_current_key;
         self.mark_alive(peer, path, origin.is_fresh, cx);
         let mut acks = Vec::new();
         let mut is_handled = true;

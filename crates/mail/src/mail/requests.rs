@@ -119,13 +119,13 @@ pub(super) struct Requests {
     closing_order: VecDeque<((Public, Id), Time)>,
     next: u64,
     /// This peer's start time, if its saved state had not recorded the ids of requests.
-    upgraded: Option<Time>,
+    upgraded_at: Option<Time>,
 }
 
 impl Requests {
-    pub(super) fn new(upgraded: Option<Time>) -> Self {
+    pub(super) fn new(upgraded_at: Option<Time>) -> Self {
         Self {
-            upgraded,
+            upgraded_at,
             ..Self::default()
         }
     }
@@ -473,7 +473,7 @@ impl Mail {
     /// Returns whether a request that was first sent `age` ago may have run already.
     fn may_have_run(&self, from: Public, id: Id, age: Duration, now: Time) -> bool {
         let predates = |start: Time| !age.is_zero() && age + SLACK > now.since(start);
-        self.inbox.has(from, id) || self.requests.upgraded.is_some_and(predates)
+        self.inbox.has(from, id) || self.requests.upgraded_at.is_some_and(predates)
     }
 
     /// Sends the response to an open request. A second response is ignored.

@@ -35,7 +35,7 @@ pub(super) struct Credit {
     /// The exclusive upper bound on the length of the next body.
     bytes: usize,
     /// The earliest time for the next `Want`.
-    pub(super) pause: Option<Time>,
+    pub(super) next_want_at: Option<Time>,
     /// The current interval between `Want` items, for exponential backoff.
     delay: Duration,
     /// Whether the last `Want` still waits for a `Room`.
@@ -46,9 +46,9 @@ pub(super) struct Credit {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Refused {
     /// The earliest time for the next `Full`.
-    quiet_until: Time,
-    /// Whether the sender has sent a `Want`. Then `quiet_until` does not apply.
-    has_asked: bool,
+    next_full_at: Time,
+    /// Whether the sender has sent a `Want`. Then `next_full_at` does not apply.
+    has_sent_want: bool,
 }
 
 /// A sender that waits for room for a body of `length` bytes.
@@ -106,7 +106,7 @@ impl Mail {
             credit.bytes = bytes;
             // The receiver has taken this sender out of its queue.
             if !core::mem::take(&mut credit.is_unanswered) {
-                credit.pause = None;
+                credit.next_want_at = None;
             }
         }
     }
@@ -117,7 +117,7 @@ impl Mail {
             .get_mut(peer)
             .and_then(|contact| contact.credit.as_mut())
         {
-            credit.pause = None;
+            credit.next_want_at = None;
         }
     }
 
@@ -126,7 +126,7 @@ impl Mail {
     pub(super) fn maintain_credit(&mut self, peer: Public, now: Time) {
         if let Some(contact) = self.contacts.get_mut(peer) {
             contact.credit.take_if(|credit| {
-                let is_over = credit.pause.take_if(|pause| *pause <= now).is_some();
+                let is_over = credit.next_want_at.take_if(|at| *at <= now).is_some();
                 (is_over && credit.is_unanswered) || contact.open.is_empty()
             });
         }
@@ -154,7 +154,7 @@ impl Mail {
             .and_then(|contact| contact.credit.as_mut())
         {
             credit.delay = (credit.delay * 2).min(MAX_WANT_INTERVAL).max(timeout);
-            (credit.pause, credit.is_unanswered) = (Some(cx.now() + credit.delay), true);
+            (credit.next_want_at, credit.is_unanswered) = (Some(cx.now() + credit.delay), true);
         }
     }
 
@@ -164,7 +164,7 @@ impl Mail {
             .contacts
             .get(peer)?
             .credit
-            .filter(|credit| credit.pause.is_none())?;
+            .filter(|credit| credit.next_want_at.is_none())?;
         let heads = Priority::ALL
             .into_iter()
             .filter_map(|priority| self.next_due(peer, priority, cx));
@@ -206,9 +206,9 @@ impl Mail {
         let is_full = length >= self.inbox.credit(cx.config().room);
         if let Some(path) = origin.path.filter(|_| is_full)
             && let Some(refused) = self.contacts.get_mut(origin.peer).map(|it| &mut it.refused)
-            && (refused.has_asked || refused.quiet_until <= cx.now())
+            && (refused.has_sent_want || refused.next_full_at <= cx.now())
         {
-            refused.quiet_until = cx.now() + MIN_FULL_INTERVAL;
+            refused.next_full_at = cx.now() + MIN_FULL_INTERVAL;
             self.send_unreliable(origin.peer, vec![Item::Full { id }], path, cx);
         }
     }
@@ -220,7 +220,7 @@ impl Mail {
         let (Some(path), Some(contact)) = (origin.path, self.contacts.get_mut(peer)) else {
             return;
         };
-        contact.refused.has_asked = true;
+        contact.refused.has_sent_want = true;
         let is_private = cx.config().is_private(path);
         let want = Want {
             peer,

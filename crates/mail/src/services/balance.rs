@@ -119,10 +119,10 @@ impl<P: Host> Layer<'_, P> {
         let is_due = sent
             .max(observed.checked)
             .is_none_or(|at| now >= at + timeout);
-        if observed.is_probed || !is_due {
+        if observed.is_probing || !is_due {
             return;
         }
-        observed.is_probed = true;
+        observed.is_probing = true;
         // Twice the timeout leaves time for one retransmission.
         self.send_attempt(None, to, timeout * 2, is_private, cx);
     }
@@ -184,7 +184,7 @@ impl<P: Host> Layer<'_, P> {
 
     pub(super) fn observe_probe(&mut self, to: &Instance, is_answered: bool, now: Time) {
         if let Some(Entry { observed, .. }) = to.entry_mut(&mut self.state.directory) {
-            observed.is_probed = false;
+            observed.is_probing = false;
             observed.is_down = !is_answered;
             observed.checked = Some(now);
         }

@@ -39,7 +39,7 @@ pub(super) struct Observed {
     /// The time when the instance last answered, or a probe last ended.
     pub(super) checked: Option<Time>,
     /// Whether a health probe is in flight.
-    pub(super) is_probed: bool,
+    pub(super) is_probing: bool,
 }
 
 impl Observed {

@@ -38,7 +38,7 @@ pub(super) struct Batch {
     pub(super) version: (u64, u64),
     pub(super) start: Position,
     /// Whether the publisher wants a credit when this batch has been read.
-    pub(super) asks: bool,
+    pub(super) requests_credit: bool,
     /// The unread bytes at which the subscriber reports its reader as behind. Zero: never.
     pub(super) window: u64,
     /// Whether this is a subscriber's flow-control report instead of publications.
@@ -90,7 +90,7 @@ impl Batch {
             offset,
             count,
         ];
-        let flags = [self.asks, self.is_credit].map(u64::from);
+        let flags = [self.requests_credit, self.is_credit].map(u64::from);
         for (field, number) in (2..).zip(numbers.into_iter().chain(flags)) {
             put_varint_field(&mut out, field, number);
         }
@@ -131,7 +131,7 @@ impl Batch {
                 5 => batch.start.epoch = value.varint()?,
                 6 => batch.start.offset = value.varint()?,
                 7 => batch.start.count = value.varint()?,
-                8 => batch.asks = value.varint()? != 0,
+                8 => batch.requests_credit = value.varint()? != 0,
                 9 => batch.is_credit = value.varint()? != 0,
                 10 => batch.headers = Headers::read(value.bytes()?)?,
                 11 if topic.is_empty() || batch.bodies.len() * OVERHEAD > MAX_UNREAD => {

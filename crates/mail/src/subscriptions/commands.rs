@@ -135,7 +135,7 @@ pub struct Receipt {
     pub(super) member: Member,
     pub(super) bytes: usize,
     pub(super) count: usize,
-    pub(super) asks: bool,
+    pub(super) requests_credit: bool,
     pub(super) is_private: bool,
 }
 
@@ -144,7 +144,7 @@ impl Receipt {
     /// next frame.
     #[must_use]
     pub const fn is_awaited(&self) -> bool {
-        self.asks
+        self.requests_credit
     }
 }
 

@@ -49,7 +49,7 @@ pub(super) struct Exchanges {
     pub(super) revision: u64,
     // The next three fields save each publication a scan of all contacts.
     /// The revision of the contact table at which every contact was last known to have an exchange.
-    covered: Option<(u64, usize)>,
+    covered_revision: Option<(u64, usize)>,
     /// Whether no exchange is private.
     are_plain: bool,
     /// No query is awaited beyond this time.
@@ -78,7 +78,7 @@ pub(super) struct Exchange {
     /// The version of this peer's list that the contact has. `None`: it has not reported one.
     acknowledged: Option<Version>,
     /// The time when the contact last sent a notice or acknowledged a message.
-    heard: Time,
+    last_heard: Time,
     query: Option<Query>,
     /// Whether a query that timed out was restarted since the contact's last notice.
     has_restarted: bool,
@@ -145,7 +145,7 @@ impl Exchanges {
     pub(super) fn heard(&mut self, peer: Public, now: Time) {
         self.all
             .entry(peer)
-            .and_modify(|exchange| exchange.heard = now);
+            .and_modify(|exchange| exchange.last_heard = now);
     }
 
     /// Returns whether a contact may yet acknowledge a subscription that was made at `called`.
@@ -205,7 +205,7 @@ impl<P: Host> Layer<'_, P> {
             }
         }
         let contacts = Some(self.mail.contacts.revision());
-        if core::mem::replace(&mut self.state.exchanges.covered, contacts) != contacts {
+        if core::mem::replace(&mut self.state.exchanges.covered_revision, contacts) != contacts {
             self.start_exchanges(is_private, cx);
         }
     }
@@ -235,7 +235,7 @@ impl<P: Host> Layer<'_, P> {
         let layer = &mut *self.state;
         layer.outgoing.clear_stall(peer);
         // A visitor may have become a contact.
-        (layer.exchanges.covered, layer.index.revision) = (None, None);
+        (layer.exchanges.covered_revision, layer.index.revision) = (None, None);
         if layer.is_in_use() || layer.exchanges.get(peer).is_some() {
             let exchange = layer.exchanges.entry(peer);
             exchange.restart_query(cx.now());
@@ -276,7 +276,7 @@ impl<P: Host> Layer<'_, P> {
         if notice.version < exchange.version {
             return;
         }
-        let asks = notice.asks;
+        let requests_reply = notice.requests_reply;
         let has_list = notice.list.is_some();
         let has_changed = exchange.learn(peer, notice, cx) || has_list;
         let is_settled = exchange.is_settled(own);
@@ -293,7 +293,7 @@ impl<P: Host> Layer<'_, P> {
         if !exchange.is_current && exchange.query.is_none() && exchange.is_private == is_private {
             // The contact has begun the exchange. Publications have to wait for its list too.
             self.query(peer, true, self.is_visitor(peer), cx);
-        } else if asks || !is_settled {
+        } else if requests_reply || !is_settled {
             self.send_list(peer, !is_settled, is_private, cx);
         }
         if has_list {
@@ -330,7 +330,7 @@ impl<P: Host> Layer<'_, P> {
             if let Some(exchange) = self.state.exchanges.all.remove(&peer) {
                 cx.unsave((ROW, exchange.row));
                 self.state.exchanges.revision += 1;
-                self.state.exchanges.covered = None;
+                self.state.exchanges.covered_revision = None;
             }
             return;
         };
@@ -348,7 +348,7 @@ impl<P: Host> Layer<'_, P> {
             false => self.mail.has_plain_copies(peer),
         };
         let is_missing = !is_online && exchange.non_durable().next().is_some();
-        let is_suspect = (has_copies || is_missing) && exchange.heard + PROBE_DELAY <= now;
+        let is_suspect = (has_copies || is_missing) && exchange.last_heard + PROBE_DELAY <= now;
         if exchange.query.is_some()
             || is_suspect
             || exchange.is_suspended
@@ -356,7 +356,7 @@ impl<P: Host> Layer<'_, P> {
         {
             self.query(peer, is_online || has_copies, is_visitor, cx);
         } else if has_copies {
-            exchange.set_alarm(peer, exchange.heard + PROBE_DELAY, cx);
+            exchange.set_alarm(peer, exchange.last_heard + PROBE_DELAY, cx);
         }
     }
 
@@ -386,7 +386,7 @@ impl<P: Host> Layer<'_, P> {
             query.next = now + backoff::delay(timeout / 8, query.tries, timeout * LONGEST_BACKOFF);
             query.tries = query.tries.saturating_add(1);
         }
-        let lease_end = query.deadline.max(exchange.heard) + LEASE;
+        let lease_end = query.deadline.max(exchange.last_heard) + LEASE;
         let deadline = query.deadline;
         let times = [query.next, query.deadline, lease_end].into_iter();
         if let Some(next) = times.filter(|it| *it > now).min() {
@@ -404,7 +404,13 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    fn send_list(&mut self, peer: Public, asks: bool, is_private: bool, cx: &mut Cx<'_, P>) {
+    fn send_list(
+        &mut self,
+        peer: Public,
+        requests_reply: bool,
+        is_private: bool,
+        cx: &mut Cx<'_, P>,
+    ) {
         let version = self.list_version();
         let layer = &mut *self.state;
         let exchange = layer.exchanges.entry(peer);
@@ -416,7 +422,7 @@ impl<P: Host> Layer<'_, P> {
             known: Some(exchange.version)
                 .filter(|_| !exchange.is_partial)
                 .unwrap_or_default(),
-            asks,
+            requests_reply,
         };
         let body = notice.encode().into();
         self.with_mail(cx, |mail, cx| {
@@ -498,7 +504,7 @@ impl Exchange {
     /// Returns whether a query has timed out, with no other recent sign of life.
     pub(super) fn is_unresponsive(&self, now: Time) -> bool {
         self.query
-            .is_some_and(|query| query.deadline.max(self.heard + PROBE_DELAY) <= now)
+            .is_some_and(|query| query.deadline.max(self.last_heard + PROBE_DELAY) <= now)
     }
 
     /// Drops a query that has timed out, so that calls wait for a new query. This happens only once
@@ -535,7 +541,7 @@ impl Exchange {
         self.has_restarted = false;
         self.is_suspended &= !self.is_current;
         self.forgets_at = self.forgets_at.filter(|_| self.is_suspended);
-        (self.acknowledged, self.heard) = (Some(notice.known), cx.now());
+        (self.acknowledged, self.last_heard) = (Some(notice.known), cx.now());
         let has_changed = before != (self.version, self.is_suspended, self.is_partial);
         if has_changed {
             self.save(peer, cx);

@@ -50,7 +50,7 @@ use peerglass_core::{Cx, Protocol, Time};
 use self::job::{Job, MAX_FAILURES};
 pub(crate) use self::table::JOB_ROWS;
 use self::table::Table;
-use self::workers::{Held, Workers};
+use self::workers::{ActiveLease, Workers};
 use super::drops::DropReason;
 use super::{Host, Layer, Member, Publish, Timer};
 use crate::config::Config;
@@ -64,7 +64,7 @@ use crate::sample::Sample;
 
 /// The topic of dead letters in the publisher's inbox.
 const DEAD_LETTERS: &str = "peerglass.dead";
-/// The row of [`Jobs::lag`], in nanoseconds.
+/// The row of [`Jobs::clock_offset`], in nanoseconds.
 const LAG: &str = "job-lag";
 
 /// The work queues of a publisher.
@@ -73,14 +73,14 @@ pub(super) struct Jobs {
     table: Table,
     /// The offset by which the dates of jobs lag those of delivery: the sum of the clock's steps. A
     /// step therefore rewrites no job.
-    lag: Duration,
+    clock_offset: Duration,
     workers: Workers,
     /// The groups that may have both a waiting job and a free worker.
     ready: BTreeSet<String>,
     /// The time of the next check of the absent workers.
     next_recheck: Time,
     /// The time when a worker on another peer last responded.
-    heard: Time,
+    last_response: Time,
     /// The silent workers whose last poll has failed while no other responded either.
     unwitnessed: BTreeSet<Member>,
     /// The peers whose workers could not be polled as witnesses, since any remote worker last
@@ -141,8 +141,11 @@ impl Jobs {
 
     /// Moves the dates of all jobs, because the clock was set forward.
     pub(super) fn postpone(&mut self, delay: Duration, cx: &mut Cx<'_, impl Protocol>) {
-        self.lag += delay;
-        cx.save(LAG, (Time::ZERO + self.lag).as_nanos().to_be_bytes());
+        self.clock_offset += delay;
+        cx.save(
+            LAG,
+            (Time::ZERO + self.clock_offset).as_nanos().to_be_bytes(),
+        );
     }
 
     /// Marks a group for the next dispatch, if it has jobs.
@@ -158,16 +161,19 @@ impl<P: Host> Layer<'_, P> {
         self.refresh_index();
         let jobs = &mut self.state.jobs;
         jobs.table = Table::restore(startup, &self.state.index);
-        let lag = startup.saved.get(LAG).and_then(|row| row.try_into().ok());
-        jobs.lag = Duration::from_nanos(lag.map_or(0, u64::from_be_bytes));
+        let clock_offset = startup.saved.get(LAG).and_then(|row| row.try_into().ok());
+        jobs.clock_offset = Duration::from_nanos(clock_offset.map_or(0, u64::from_be_bytes));
         for (number, job, lease) in jobs.table.leases() {
-            jobs.workers.activate(lease.member).leases.push(Held {
-                id: lease.id,
-                number,
-                is_begun: false,
-                is_private: job.is_private,
-                silent_at: None,
-            });
+            jobs.workers
+                .activate(lease.member)
+                .leases
+                .push(ActiveLease {
+                    id: lease.id,
+                    number,
+                    is_begun: false,
+                    is_private: job.is_private,
+                    unresponsive_at: None,
+                });
             jobs.workers.schedule(lease.member, now);
         }
         if jobs.workers.next_poll().is_some() {
@@ -197,7 +203,7 @@ impl<P: Host> Layer<'_, P> {
             until: date + cx.config().life_of(publish.draft.life),
         };
         if let Some(key) = key {
-            let until = job.until + self.state.jobs.lag;
+            let until = job.until + self.state.jobs.clock_offset;
             self.with_mail(cx, |mail, cx| mail.remember_key(key, until, cx));
         }
         job.headers.job = Some(key.unwrap_or_else(|| Id::draw(cx.rng())));
@@ -314,6 +320,6 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns the current time on the scale of the dates of jobs.
     fn date(&mut self, cx: &mut Cx<'_, P>) -> Time {
-        self.with_mail(cx, |mail, cx| mail.date(cx)) - self.state.jobs.lag
+        self.with_mail(cx, |mail, cx| mail.date(cx)) - self.state.jobs.clock_offset
     }
 }

@@ -44,17 +44,17 @@ pub(super) struct SendStream {
     progress: Option<Progress>,
     /// The offsets up to which the application has read, and at which a credit was last asked for.
     read: u64,
-    asked: u64,
+    requested_offset: u64,
     /// The publications that the subscriber has reported as lost.
     lost: u64,
     /// The time from which the next probe is scheduled, and the offset of the last probe.
-    probed: (Time, u64),
+    last_probe: (Time, u64),
     /// The number of probes since the last credit.
     probes: u32,
     /// The time at which the subscriber counts as stalled, unless it answers first.
     pub(super) stalls_at: Option<Time>,
     /// The time when a publication was last offered to the stream.
-    offered: Time,
+    last_offered: Time,
     /// The time until which publications wait for a stalled subscriber that is being retried.
     /// `None` once the subscriber has answered.
     retried_until: Option<Time>,
@@ -114,14 +114,14 @@ impl SendStream {
     pub(super) fn send(&mut self, bodies: &[Bytes], now: Time) -> (Position, bool) {
         let start = self.sent;
         self.sent = start.after(bodies);
-        let asks = 4 * (self.sent.offset - self.asked) >= self.allowance();
-        if asks {
-            self.asked = self.sent.offset;
+        let requests_credit = 4 * (self.sent.offset - self.requested_offset) >= self.allowance();
+        if requests_credit {
+            self.requested_offset = self.sent.offset;
         }
         if !self.has_reports && !self.has_room() {
             self.behind_since.get_or_insert(now);
         }
-        (start, asks)
+        (start, requests_credit)
     }
 
     /// Returns whether to probe now: once in a timeout, and more often while the stream is full or
@@ -138,18 +138,18 @@ impl SendStream {
         // A credit may not be coming: the batches that requested one may be lost, or the window may
         // have shrunk before any batch requested one.
         let needs_credit = match self.has_reports {
-            true => self.behind_since.is_none() && self.probed.1 < self.sent.offset,
-            false => self.asked <= self.read,
+            true => self.behind_since.is_none() && self.last_probe.1 < self.sent.offset,
+            false => self.requested_offset <= self.read,
         };
         if needs_credit && (condition == WaitCondition::Drain || !self.has_room()) {
-            self.asked = self.sent.offset;
-        } else if now < self.probed.0 + if is_urgent { timeout / 8 } else { timeout } {
+            self.requested_offset = self.sent.offset;
+        } else if now < self.last_probe.0 + if is_urgent { timeout / 8 } else { timeout } {
             return false;
         }
         self.stalls_at.get_or_insert(now + timeout);
         // A stalled stream is probed only once per timeout.
         let from = if is_stalled { now + timeout } else { now };
-        self.probed = (from, self.sent.offset);
+        self.last_probe = (from, self.sent.offset);
         self.probes = self.probes.saturating_add(1);
         true
     }
@@ -160,13 +160,13 @@ impl SendStream {
 
     /// Notes that a publication is offered, and returns the time since the one before.
     pub(super) fn restart_idle_time(&mut self, now: Time) -> Duration {
-        now.since(core::mem::replace(&mut self.offered, now))
+        now.since(core::mem::replace(&mut self.last_offered, now))
     }
 
     /// Makes a probe due, and waits for its answer for `timeout`, unless a recent wait went
     /// unanswered.
     pub(super) fn retry(&mut self, timeout: Duration, now: Time) {
-        (self.probed.0, self.is_slow) = (Time::ZERO, false);
+        (self.last_probe.0, self.is_slow) = (Time::ZERO, false);
         if (self.retried_until).is_none_or(|end| end + timeout * RETRY_SPACING <= now) {
             (self.retried_until, self.probes) = (Some(now + timeout), 0);
         }
@@ -178,7 +178,7 @@ impl SendStream {
 
     /// Clears the stall, so that publications wait for the subscriber again.
     pub(super) fn clear_stall(&mut self) {
-        (self.stalls_at, self.probed.0, self.probes) = (None, Time::ZERO, 0);
+        (self.stalls_at, self.last_probe.0, self.probes) = (None, Time::ZERO, 0);
     }
 
     /// Handles a credit. Returns how many more publications are lost, and how many the subscriber
@@ -189,7 +189,7 @@ impl SendStream {
         new.count = new.count.max(new.first).min(self.sent.count);
         let read = credit.start.offset.min(self.sent.offset);
         (self.stalls_at, self.retried_until) = (None, None);
-        (self.probed.0, self.probes) = (now, 0);
+        (self.last_probe.0, self.probes) = (now, 0);
         // Credits may overtake each other.
         if new.offset < old.offset || read < self.read && new.offset == old.offset {
             return (0, 0);

@@ -78,8 +78,8 @@ struct Reader {
     /// The publishers that wait for a slot.
     queue: VecDeque<Source>,
     /// The request and the number of the job that the application waits to begin.
-    asked: Option<(Tag, u64)>,
-    asked_at: Time,
+    begin_request: Option<(Tag, u64)>,
+    begin_requested_at: Time,
 }
 
 impl Slots {
@@ -192,7 +192,7 @@ impl<P: Host> Layer<'_, P> {
         // Otherwise its subscription has closed, and the reader is notified.
         if let Some(&Held { subscription, .. }) = slots.held.get(&number) {
             let reader = slots.readers.entry(subscription).or_default();
-            (reader.asked, reader.asked_at) = (Some((tag, number)), cx.now());
+            (reader.begin_request, reader.begin_requested_at) = (Some((tag, number)), cx.now());
             self.permit_job(subscription, cx);
         }
     }
@@ -201,7 +201,8 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn maintain_slots(&mut self, cx: &mut Cx<'_, P>) {
         let readers = self.state.slots.readers.iter();
         let blocked = readers.filter(|(_, reader)| {
-            reader.asked.is_some() && reader.asked_at + MAX_CONFLICT_WAIT <= cx.now()
+            reader.begin_request.is_some()
+                && reader.begin_requested_at + MAX_CONFLICT_WAIT <= cx.now()
         });
         for subscription in Vec::from_iter(blocked.map(|(id, _)| *id)) {
             let Slots { held, begun, .. } = &mut self.state.slots;
@@ -227,11 +228,14 @@ impl<P: Host> Layer<'_, P> {
 
     fn permit_job(&mut self, subscription: u64, cx: &mut Cx<'_, P>) {
         let slots = &mut self.state.slots;
-        let asked = slots.readers.get(&subscription).and_then(|it| it.asked);
-        if let Some((tag, number)) = asked
+        let begin_request = slots
+            .readers
+            .get(&subscription)
+            .and_then(|it| it.begin_request);
+        if let Some((tag, number)) = begin_request
             && let Some(&job) = slots.held.get(&number).filter(|it| slots.may_begin(it))
         {
-            slots.readers.entry(subscription).or_default().asked = None;
+            slots.readers.entry(subscription).or_default().begin_request = None;
             slots.begin(number, cx);
             // Report before the job runs. If it crashes this peer permanently, this report is the
             // publisher's only evidence that the job had begun.

@@ -145,11 +145,11 @@ impl<P: Host> Layer<'_, P> {
         );
         stream.is_private = is_private;
         let first_id = stream.first_id;
-        let mut is_credit_due = batch.asks;
+        let mut is_credit_due = batch.requests_credit;
         if reader.is_some() {
             stream.window = batch.window.min(MAX_UNREAD as u64) as usize;
             let (is_marked, is_behind) = stream.add_unread(bytes);
-            batch.asks |= is_marked;
+            batch.requests_credit |= is_marked;
             is_credit_due = is_behind;
             layer.received += count as u64;
         }
@@ -169,7 +169,7 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn on_read(&mut self, receipt: Receipt, cx: &mut Cx<'_, P>) {
         if let Some(stream) = self.state.incoming.streams.get_mut(&receipt.member) {
             stream.unread = stream.unread.saturating_sub(receipt.bytes);
-            if receipt.asks {
+            if receipt.requests_credit {
                 self.send_credit(receipt.member, receipt.is_private, cx);
             }
         }
@@ -265,7 +265,7 @@ impl Batch {
             member: (from, self.subscription),
             bytes: cost(&self.bodies),
             count: self.bodies.len(),
-            asks: self.asks,
+            requests_credit: self.requests_credit,
             is_private,
         };
         Delivery {

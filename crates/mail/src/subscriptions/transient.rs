@@ -368,7 +368,7 @@ impl<P: Host> Layer<'_, P> {
         let Some(stream) = stream.filter(|_| target.takes_transient) else {
             return self.send_stored(target, publish, cx);
         };
-        let (start, asks) = stream.send(&publish.transient, cx.now());
+        let (start, requests_credit) = stream.send(&publish.transient, cx.now());
         stream.is_private = publish.draft.is_private;
         let window = if stream.has_reports { stream.window } else { 0 };
         if stream.has_unacked() {
@@ -377,7 +377,7 @@ impl<P: Host> Layer<'_, P> {
         let batch = Batch {
             topic: publish.draft.topic.clone(),
             start,
-            asks,
+            requests_credit,
             window,
             headers: publish.headers.clone(),
             bodies: publish.transient.clone(),

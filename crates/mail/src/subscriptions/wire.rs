@@ -104,7 +104,7 @@ pub(super) struct Notice {
     /// The version of the receiver's list that is on the sender's disk.
     pub(super) known: Version,
     /// Whether the sender waits for an answer.
-    pub(super) asks: bool,
+    pub(super) requests_reply: bool,
 }
 
 impl Notice {
@@ -114,7 +114,7 @@ impl Notice {
         put_varint_field(&mut out, 2, self.version.1);
         put_varint_field(&mut out, 3, self.known.0);
         put_varint_field(&mut out, 4, self.known.1);
-        put_varint_field(&mut out, 5, self.asks.into());
+        put_varint_field(&mut out, 5, self.requests_reply.into());
         put_varint_field(&mut out, 6, self.list.is_some().into());
         for interest in self.list.iter().flatten() {
             put_bytes_field(&mut out, 7, &interest.encode());
@@ -134,7 +134,7 @@ impl Notice {
                 2 => notice.version.1 = value.varint()?,
                 3 => notice.known.0 = value.varint()?,
                 4 => notice.known.1 = value.varint()?,
-                5 => notice.asks = value.varint()? != 0,
+                5 => notice.requests_reply = value.varint()? != 0,
                 6 => has_list = value.varint()? != 0,
                 7 => {
                     list.push(Interest::decode(value.bytes()?)?);
@@ -161,7 +161,7 @@ mod tests {
         #[test]
         fn a_notice_round_trips_unless_its_list_is_too_long(
             (version, known, id) in any::<(Version, Version, u64)>(),
-            [asks, is_durable, is_open, takes_transient] in any::<[bool; 4]>(),
+            [requests_reply, is_durable, is_open, takes_transient] in any::<[bool; 4]>(),
             [reports_begun, reports_backlog] in any::<[bool; 2]>(),
             prefetch in 0..=MAX_PREFETCH,
             pattern: String,
@@ -174,7 +174,7 @@ mod tests {
             let most = MAX_LIST / size([&interest]);
             for length in [None, Some(0), Some(most), Some(most + 1)] {
                 let list = length.map(|length| vec![interest.clone(); length]);
-                let notice = Notice { version, list, known, asks };
+                let notice = Notice { version, list, known, requests_reply };
                 let decoded = Notice::decode(&notice.encode()).ok();
                 prop_assert_eq!(decoded, (length <= Some(most)).then_some(notice));
             }

@@ -258,17 +258,17 @@ impl Mail {
             Liveness::Silent { next, .. } => contact.has_pending().then_some(next),
             _ => {
                 let flights = contact.flights.values().map(Flight::next);
-                let pause = contact.credit.and_then(|it| it.pause);
+                let next_want_at = contact.credit.and_then(|it| it.next_want_at);
                 flights
                     .chain(contact.private_search.next())
-                    .chain(pause)
+                    .chain(next_want_at)
                     .min()
             }
         };
         let windows = contact
             .windows
             .values()
-            .flat_map(|window| [window.deadline, window.resumes])
+            .flat_map(|window| [window.deadline, window.resumes_at])
             .flatten();
         let switches = contact.queues.iter().filter_map(|it| Some(it.switch?.due));
         let next = windows.chain(switches).chain(next).min();

@@ -146,8 +146,9 @@ impl Mail {
         SendPathState {
             is_full: queue.is_full(),
             is_sending: has_backlog || !queue.batches.is_empty(),
-            congested_for: (window.congestion.full_for(now)).max(window.waited.max(queued_for)),
-            silent_since: window.overdue.unwrap_or(latest).max(queue.progressed),
+            congested_for: (window.congestion.saturated_for(now))
+                .max(window.waited.max(queued_for)),
+            silent_since: window.overdue.unwrap_or(latest).max(queue.last_progress),
             slack: window.slack(self.pacer.limits(path, config)),
         }
     }
@@ -235,8 +236,8 @@ impl Mail {
                 }
             }
             // Time spent waiting for the path switch must not count towards the timeout of probes.
-            let progressed = if is_paced { now } else { window.answered };
-            queue.progressed = queue.progressed.max(progressed);
+            let last_progress = if is_paced { now } else { window.answered };
+            queue.last_progress = queue.last_progress.max(last_progress);
         }
         (queue.path, queue.sent_total, queue.is_counted) = (Some(next), 0, true);
         contact.windows.entry(next).or_default();
@@ -253,7 +254,7 @@ impl Mail {
             let has_batch = contact.queues.iter().any(|queue| queue.is_ready(path));
             let is_waiting = |it: &Flight| it.has_unsent() || it.is_suspended();
             let opens = window.congestion.opens_at(limits, cx.now());
-            window.resumes = opens.filter(|at| *at > cx.now()).filter(|_| {
+            window.resumes_at = opens.filter(|at| *at > cx.now()).filter(|_| {
                 has_batch || !contact.due.is_empty() || contact.flights.values().any(is_waiting)
             });
             let queues = contact.queues.iter_mut().filter(|it| it.path == Some(path));

@@ -11,7 +11,7 @@ use peerglass_core::Cx;
 
 use super::job::{Lease, MAX_FAILURES};
 use super::queue::Class;
-use super::workers::Held;
+use super::workers::ActiveLease;
 use crate::headers::Headers;
 use crate::interface::Draft;
 use crate::keys::Public;
@@ -144,12 +144,12 @@ impl<P: Host> Layer<'_, P> {
         jobs.table.lease(number, job, Lease { member, id }, cx);
         let worker = jobs.workers.activate(member);
         let was_idle = worker.leases.is_empty();
-        worker.leases.push(Held {
+        worker.leases.push(ActiveLease {
             id,
             number,
             is_begun: false,
             is_private,
-            silent_at: None,
+            unresponsive_at: None,
         });
         if was_idle {
             self.schedule_poll(member, self.mail.exchange_timeout(to, cx.config()), cx);

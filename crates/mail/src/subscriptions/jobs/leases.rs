@@ -14,7 +14,7 @@ use peerglass_core::{Cx, Time};
 
 use super::Jobs;
 use super::job::Job;
-use super::workers::{Held, Revoked};
+use super::workers::{ActiveLease, Revoked};
 use crate::envelope::{Id, Refusal};
 use crate::headers::Headers;
 use crate::interface::{Command, State};
@@ -63,13 +63,13 @@ impl<P: Host> Layer<'_, P> {
         if matches!(outcome, Outcome::Held | Outcome::Running) {
             if let Some(held) = worker.leases.iter_mut().find(|it| it.id == id) {
                 held.is_begun |= outcome == Outcome::Running;
-                held.silent_at = None;
+                held.unresponsive_at = None;
             }
         } else if let Some(at) = worker.revoked.iter().position(|it| it.id == id) {
             let revoked = worker.revoked.remove(at);
             match outcome {
                 Outcome::Done => jobs.table.remove_unleased(revoked.number, cx),
-                Outcome::Failed if !revoked.is_blamed => {
+                Outcome::Failed if !revoked.counts_as_failure => {
                     jobs.table.add_failure(revoked.number, cx);
                 }
                 _ => {}
@@ -150,7 +150,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns whether a job that its worker cannot account for counts as a failed attempt.
-    fn counts_as_failure(&self, member: Member, held: Held, is_oldest: bool) -> bool {
+    fn counts_as_failure(&self, member: Member, held: ActiveLease, is_oldest: bool) -> bool {
         // A job that is too long for its workers would otherwise be redelivered until it expires.
         let copy = self.mail.outbox().by_id(member.0, held.id);
         let is_too_long = copy.is_some_and(|it| it.state == State::Refused(Refusal::TooLong));
@@ -162,18 +162,18 @@ impl<P: Host> Layer<'_, P> {
 
     /// Reclaims jobs, the newest first. In the other order, each would in turn be the worker's
     /// oldest lease, and could therefore count as a failed attempt.
-    fn reclaim(&mut self, member @ (to, _): Member, leases: &[Held], cx: &mut Cx<'_, P>) {
-        for held @ &Held { id, .. } in leases.iter().rev() {
+    fn reclaim(&mut self, member @ (to, _): Member, leases: &[ActiveLease], cx: &mut Cx<'_, P>) {
+        for held @ &ActiveLease { id, .. } in leases.iter().rev() {
             let has_arrived = !self.mail.outbox().is_open(to, id);
             self.cancel_copy(to, id, cx);
-            let is_blamed = self.end_lease(member, id, Outcome::Lost, has_arrived, cx);
+            let counts_as_failure = self.end_lease(member, id, Outcome::Lost, has_arrived, cx);
             if let Some(worker) = self.state.jobs.workers.get_mut(member)
                 && worker.revoked.len() < MAX_PREFETCH as usize
             {
                 worker.revoked.push(Revoked {
                     id,
                     number: held.number,
-                    is_blamed,
+                    counts_as_failure,
                     is_private: held.is_private,
                 });
             }
@@ -184,7 +184,11 @@ impl<P: Host> Layer<'_, P> {
     /// keeps the jobs that no other worker could take, until they expire. A member that has closed
     /// its subscription but still answers reports the outcomes itself: the subscription may be open
     /// again when a copy arrives.
-    fn revocable_leases(&mut self, member @ (peer, _): Member, cx: &mut Cx<'_, P>) -> Vec<Held> {
+    fn revocable_leases(
+        &mut self,
+        member @ (peer, _): Member,
+        cx: &mut Cx<'_, P>,
+    ) -> Vec<ActiveLease> {
         let now = cx.now();
         let me = self.mail.identity.key();
         let date = self.date(cx);
@@ -202,7 +206,7 @@ impl<P: Host> Layer<'_, P> {
             .is_some_and(|silence| silence.since + LOCAL_TAKEOVER_DELAY <= now);
         let may_replace = |other: &&Member| is_lost || is_overdue && other.0 == me;
         let table = &self.state.jobs.table;
-        let is_revocable = |held: &Held, job: &Job| {
+        let is_revocable = |held: &ActiveLease, job: &Job| {
             let pools = self.state.index.workers_for(&job.group, &job.topic);
             let mut others = pools.flat_map(|pool| &pool.members).filter(may_replace);
             table.attempts(held.number).expiry(job) <= date
@@ -211,18 +215,20 @@ impl<P: Host> Layer<'_, P> {
         };
         let leases = worker.leases.iter().copied();
         // A private lease has its own timeout, which answers to plain polls do not reset.
-        let leases = leases.filter(|held| is_silent || held.silent_at.is_some_and(|at| at <= now));
-        let is_revocable =
-            |held: &Held| (table.leased(held.number)).is_some_and(|job| is_revocable(held, job));
+        let leases =
+            leases.filter(|held| is_silent || held.unresponsive_at.is_some_and(|at| at <= now));
+        let is_revocable = |held: &ActiveLease| {
+            (table.leased(held.number)).is_some_and(|job| is_revocable(held, job))
+        };
         leases.filter(is_revocable).collect()
     }
 
     /// Returns the leases of a responsive member whose copies are unacknowledged and may never
     /// arrive: its subscription is closed or gone, or the copies are private and there is no
     /// private path.
-    fn undeliverable_leases(&self, member: Member, cx: &Cx<'_, P>) -> Vec<Held> {
+    fn undeliverable_leases(&self, member: Member, cx: &Cx<'_, P>) -> Vec<ActiveLease> {
         let has_left = self.has_left(member);
-        let is_undeliverable = |held: &Held| {
+        let is_undeliverable = |held: &ActiveLease| {
             (has_left || held.is_private && !self.is_reachable(member, true, cx))
                 && self.mail.outbox().is_open(member.0, held.id)
         };

@@ -85,11 +85,15 @@ impl<P: Host> Layer<'_, P> {
         let others = others.filter_map(|member| jobs.workers.get(*member));
         let workers = jobs.workers.active_of(peer).map(|it| it.1).chain(others);
         let silences = workers.filter_map(|worker| worker.silence);
-        let outages = silences.filter(|it| it.silent_at <= now && jobs.heard < it.silent_at);
-        if let Some(outage) = outages.map(|it| now.since(it.since.max(jobs.heard))).max() {
+        let outages = silences
+            .filter(|it| it.unresponsive_at <= now && jobs.last_response < it.unresponsive_at);
+        if let Some(outage) = outages
+            .map(|it| now.since(it.since.max(jobs.last_response)))
+            .max()
+        {
             jobs.recover_from(outage, now);
         }
-        jobs.heard = now;
+        jobs.last_response = now;
         for member in core::mem::take(&mut jobs.unwitnessed) {
             if member.0 != peer {
                 self.schedule_poll(member, WITNESS_INTERVAL, cx);
@@ -192,12 +196,12 @@ impl<P: Host> Layer<'_, P> {
         else {
             return false;
         };
-        let is_witnessed = silence.polled < jobs.heard;
+        let is_witnessed = silence.last_poll < jobs.last_response;
         if is_witnessed {
             // Count at most one timeout: a round lasts longer only if polling had backed off or
             // this process was suspended.
-            silence.witnessed += cx.now().since(silence.polled).min(timeout);
-        } else if silence.silent_at <= cx.now() {
+            silence.witnessed += cx.now().since(silence.last_poll).min(timeout);
+        } else if silence.unresponsive_at <= cx.now() {
             jobs.unwitnessed.insert(member);
         }
         is_witnessed
@@ -207,7 +211,7 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn is_lost(&self, member: Member, now: Time) -> bool {
         let jobs = &self.state.jobs;
         let silence = jobs.workers.get(member).and_then(|it| it.silence);
-        silence.is_some_and(|it| it.silent_at <= now && it.witnessed >= SILENCE_GRACE)
+        silence.is_some_and(|it| it.unresponsive_at <= now && it.witnessed >= SILENCE_GRACE)
             && jobs.recovering_until <= now
     }
 
@@ -272,13 +276,13 @@ impl<P: Host> Layer<'_, P> {
         };
         let first = Silence {
             since: now,
-            polled: now,
-            silent_at: now + timeout + SILENCE_GRACE,
+            last_poll: now,
+            unresponsive_at: now + timeout + SILENCE_GRACE,
             witnessed: Duration::ZERO,
         };
-        worker.silence.get_or_insert(first).polled = now;
+        worker.silence.get_or_insert(first).last_poll = now;
         for held in worker.leases.iter_mut().filter(|it| it.is_private) {
-            held.silent_at.get_or_insert(first.silent_at);
+            held.unresponsive_at.get_or_insert(first.unresponsive_at);
         }
         let kinds = [false, true].into_iter().zip(worker.polls());
         let polls = kinds.filter(|(_, is_due)| *is_due).map(|(is_private, _)| {

@@ -30,7 +30,7 @@ pub(super) struct Workers {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Worker {
     /// The worker's current leases, oldest first.
-    pub(super) leases: Vec<Held>,
+    pub(super) leases: Vec<ActiveLease>,
     /// The revoked leases, for which the worker may still report an outcome.
     pub(super) revoked: Vec<Revoked>,
     /// Whether it has reported that it has no free slot. Other publishers may have taken them.
@@ -45,7 +45,7 @@ pub(super) struct Worker {
 
 /// A lease that a worker holds.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Held {
+pub(super) struct ActiveLease {
     /// The id of the message that carries the job to the worker.
     pub(super) id: Id,
     /// The job's key in the publisher's job table.
@@ -55,16 +55,16 @@ pub(super) struct Held {
     pub(super) is_private: bool,
     /// The poll deadline of a private job. It is separate from the worker's [`Silence`], which is
     /// also reset by answers on plain transports. Those answers do not cover private jobs.
-    pub(super) silent_at: Option<Time>,
+    pub(super) unresponsive_at: Option<Time>,
 }
 
-/// A lease that the publisher has revoked. Its `id` and `number` are as in `Held`.
+/// A lease that the publisher has revoked. Its `id` and `number` are as in `ActiveLease`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Revoked {
     pub(super) id: Id,
     pub(super) number: u64,
     /// Whether the revocation was counted as a failed attempt of the job.
-    pub(super) is_blamed: bool,
+    pub(super) counts_as_failure: bool,
     pub(super) is_private: bool,
 }
 
@@ -74,9 +74,9 @@ pub(super) struct Silence {
     /// The time of the first unanswered poll.
     pub(super) since: Time,
     /// The time of the latest poll.
-    pub(super) polled: Time,
+    pub(super) last_poll: Time,
     /// The deadline at which the worker counts as unresponsive, and gets no new jobs.
-    pub(super) silent_at: Time,
+    pub(super) unresponsive_at: Time,
     /// The part of this period during which other workers have answered.
     pub(super) witnessed: Duration,
 }
@@ -103,7 +103,7 @@ impl Worker {
     }
 
     pub(super) fn is_silent(&self, now: Time) -> bool {
-        self.silence.is_some_and(|it| it.silent_at <= now)
+        self.silence.is_some_and(|it| it.unresponsive_at <= now)
     }
 }
 

@@ -99,7 +99,7 @@ impl<P: Host> Layer<'_, P> {
             // It has no topic, so it crosses every gateway that subscriptions cross.
             let probe = Batch {
                 start: stream.sent,
-                asks: true,
+                requests_credit: true,
                 ..Batch::default()
             };
             if is_stalled {
