@@ -52,13 +52,16 @@ pub(crate) fn define(program: fn() -> Command) {
 
 /// Returns the flags of this command line that `peerglass node` accepts too, with absolute paths.
 pub(crate) fn of_this_command() -> Vec<OsString> {
-    given().as_ref().map(passed_on).unwrap_or_default()
+    parsed_arguments()
+        .as_ref()
+        .map(passed_on)
+        .unwrap_or_default()
 }
 
 /// Returns the flags of this command line without which the command `name` would act on another
 /// data directory or network.
 pub(crate) fn context_for(name: &str) -> Vec<Flag> {
-    let Some(given) = given() else {
+    let Some(given) = parsed_arguments() else {
         return Vec::new();
     };
     let serves = |name| matches!(name, "node" | "share");
@@ -73,7 +76,7 @@ pub(crate) fn context_for(name: &str) -> Vec<Flag> {
 }
 
 /// Returns the parsed command line of this process.
-fn given() -> Option<ArgMatches> {
+fn parsed_arguments() -> Option<ArgMatches> {
     // Parsing has succeeded once already, or the program would have exited.
     PROGRAM.get()?()
         .try_get_matches_from(crate::invocation::arguments())
@@ -101,13 +104,13 @@ fn common(given: &ArgMatches, name: &str, wanted: impl Fn(&str) -> bool) -> Vec<
     let (Some(other), Some((_, given))) = (other, given.subcommand()) else {
         return Vec::new();
     };
-    let typed = |id: &str| {
+    let is_explicit = |id: &str| {
         given.ids().any(|known| known == id)
             && given.value_source(id) != Some(ValueSource::DefaultValue)
     };
     let selected = other.get_arguments().filter(|argument| {
         let id = argument.get_id().as_str();
-        typed(id) && wanted(id)
+        is_explicit(id) && wanted(id)
     });
     selected
         .flat_map(|argument| flags(argument, given))
@@ -134,8 +137,8 @@ fn flags(argument: &Arg, given: &ArgMatches) -> Vec<Flag> {
             .map(OsString::from)
             .collect(),
     };
-    let both = |value| (flag.clone(), Some(value));
-    values.into_iter().map(both).collect()
+    let with_flag = |value| (flag.clone(), Some(value));
+    values.into_iter().map(with_flag).collect()
 }
 
 #[cfg(test)]
@@ -205,9 +208,9 @@ mod tests {
         for flag in &flags {
             let (name, value) = flag.split_once('=').unwrap_or((flag, ""));
             let same = |word: &str| {
-                let (there, given) = word.split_once('=').unwrap_or((word, ""));
+                let (given_name, given_value) = word.split_once('=').unwrap_or((word, ""));
                 // Paths are made absolute.
-                there == name && given.ends_with(value)
+                given_name == name && given_value.ends_with(value)
             };
             assert!(
                 forwarded.split(' ').any(same),

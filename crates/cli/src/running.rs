@@ -121,9 +121,9 @@ impl Nodes {
         // The messages that belong to no operation go to the log, also with --json.
         let options = adapt(args.options()?).on_message(|it| Output { json: false }.message(it));
         let peers = options.connectivity();
-        let typed = flags::of_this_command();
+        let explicit = flags::of_this_command();
         let mut settings_flags = settings::as_flags(&peers);
-        settings_flags.retain(|flag| typed.iter().all(|typed| typed != flag.as_str()));
+        settings_flags.retain(|flag| explicit.iter().all(|explicit| explicit != flag.as_str()));
         let nodes = Arc::new(Self {
             peers,
             settings_flags,
@@ -186,9 +186,13 @@ struct Running {
 
 impl Observer for Running {
     fn describe(&self) -> (Vec<String>, Option<SocketAddr>) {
-        let typed = flags::of_this_command();
-        let typed = typed.iter().map(|flag| flag.to_string_lossy().into_owned());
-        let flags = typed.chain(self.settings_flags.iter().cloned()).collect();
+        let explicit = flags::of_this_command();
+        let explicit = explicit
+            .iter()
+            .map(|flag| flag.to_string_lossy().into_owned());
+        let flags = explicit
+            .chain(self.settings_flags.iter().cloned())
+            .collect();
         (flags, self.monitoring.control())
     }
 

@@ -60,7 +60,7 @@ enum Node {
     Number(f64),
     Name(String),
     /// A binary operation: `+`, `-`, `*` or `/`.
-    Both(Box<Node>, char, Box<Node>),
+    Binary(Box<Node>, char, Box<Node>),
 }
 
 /// All numbers of a summary, by their paths.
@@ -88,8 +88,8 @@ impl Numbers {
     pub fn with_what_never_was<'a>(mut self, names: impl IntoIterator<Item = &'a str>) -> Self {
         for name in names {
             let is_count = name.starts_with("messages.") || name.starts_with("dropped.");
-            let nothing = if is_count { 0.0 } else { f64::NAN };
-            self.0.entry(name.to_owned()).or_insert(nothing);
+            let default = if is_count { 0.0 } else { f64::NAN };
+            self.0.entry(name.to_owned()).or_insert(default);
         }
         self
     }
@@ -162,7 +162,7 @@ fn collect_names<'a>(node: &'a Node, names: &mut Vec<&'a str>) {
     match node {
         Node::Number(_) => {}
         Node::Name(name) => names.push(name),
-        Node::Both(left, _, right) => {
+        Node::Binary(left, _, right) => {
             collect_names(left, names);
             collect_names(right, names);
         }
@@ -182,7 +182,7 @@ fn value(node: &Node, numbers: &Numbers) -> Result<f64, FormulaError> {
                 });
             }
         },
-        Node::Both(left, operator, right) => {
+        Node::Binary(left, operator, right) => {
             let (left, right) = (value(left, numbers)?, value(right, numbers)?);
             match operator {
                 '+' => left + right,
@@ -224,28 +224,28 @@ impl FromStr for Formula {
     }
 }
 
-type Part = Result<Node, String>;
+type ParseResult = Result<Node, String>;
 
 /// `product { (+|-) product }`
-fn sum(rest: &mut &str, depth: usize) -> Part {
+fn sum(rest: &mut &str, depth: usize) -> ParseResult {
     let mut left = product(rest, depth)?;
     while let Some(operator) = take(rest, &['+', '-']) {
-        left = Node::Both(Box::new(left), operator, Box::new(product(rest, depth)?));
+        left = Node::Binary(Box::new(left), operator, Box::new(product(rest, depth)?));
     }
     Ok(left)
 }
 
 /// `atom { (*|/) atom }`
-fn product(rest: &mut &str, depth: usize) -> Part {
+fn product(rest: &mut &str, depth: usize) -> ParseResult {
     let mut left = atom(rest, depth)?;
     while let Some(operator) = take(rest, &['*', '/']) {
-        left = Node::Both(Box::new(left), operator, Box::new(atom(rest, depth)?));
+        left = Node::Binary(Box::new(left), operator, Box::new(atom(rest, depth)?));
     }
     Ok(left)
 }
 
 /// Parses a number, a name, or a sum in parentheses.
-fn atom(rest: &mut &str, depth: usize) -> Part {
+fn atom(rest: &mut &str, depth: usize) -> ParseResult {
     if take(rest, &['(']).is_some() {
         let depth = depth.checked_sub(1).ok_or("it is nested too deeply")?;
         let inner = sum(rest, depth)?;

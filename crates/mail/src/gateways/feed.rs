@@ -141,7 +141,7 @@ impl Feed {
         let mut due = Vec::new();
         for record @ (provider, name, counter, _) in records {
             let key = (*provider, name.clone());
-            let is_passed = match filters.get(provider) {
+            let should_advertise = match filters.get(provider) {
                 Some(filters) => {
                     let mut filters = filters.iter();
                     filters.any(|it| {
@@ -152,7 +152,7 @@ impl Feed {
                 // A provider that closes withdraws its service and its route together.
                 None => self.records.get(&key).is_some_and(|it| it.0 != *counter),
             };
-            if is_passed {
+            if should_advertise {
                 match self.records.get(&key) {
                     Some((advertised, _)) if advertised == counter => {}
                     advertised => due.push((advertised.map(|(_, page)| *page), record)),

@@ -16,12 +16,12 @@ pub(super) fn check_free_space(
     size: u64,
     node: &Node,
 ) -> Result<(), DownloadError> {
-    let mut different = BTreeMap::new();
+    let mut sizes_by_cid = BTreeMap::new();
     if let Node::File { children, .. } = node {
-        different.extend(children.iter().map(|child| (child.cid, child.size)));
+        sizes_by_cid.extend(children.iter().map(|child| (child.cid, child.size)));
     }
     let needed = size
-        .min(different.values().sum())
+        .min(sizes_by_cid.values().sum())
         .saturating_sub(allocated(file));
     match free_space(path).filter(|free| *free < needed) {
         Some(free) => Err(DownloadError::NoSpace {
