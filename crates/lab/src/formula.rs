@@ -60,7 +60,8 @@ enum Node {
     Number(f64),
     Name(String),
     /// A binary operation: `+`, `-`, `*` or `/`.
-    Binary(Box<Node>, char, Box<Node>),
+    /// The name is frozen, because `Scenario::hash` covers the `Debug` output.
+    Both(Box<Node>, char, Box<Node>),
 }
 
 /// All numbers of a summary, by their paths.
@@ -162,7 +163,7 @@ fn collect_names<'a>(node: &'a Node, names: &mut Vec<&'a str>) {
     match node {
         Node::Number(_) => {}
         Node::Name(name) => names.push(name),
-        Node::Binary(left, _, right) => {
+        Node::Both(left, _, right) => {
             collect_names(left, names);
             collect_names(right, names);
         }
@@ -182,7 +183,7 @@ fn value(node: &Node, numbers: &Numbers) -> Result<f64, FormulaError> {
                 });
             }
         },
-        Node::Binary(left, operator, right) => {
+        Node::Both(left, operator, right) => {
             let (left, right) = (value(left, numbers)?, value(right, numbers)?);
             match operator {
                 '+' => left + right,
@@ -230,7 +231,7 @@ type ParseResult = Result<Node, String>;
 fn sum(rest: &mut &str, depth: usize) -> ParseResult {
     let mut left = product(rest, depth)?;
     while let Some(operator) = take(rest, &['+', '-']) {
-        left = Node::Binary(Box::new(left), operator, Box::new(product(rest, depth)?));
+        left = Node::Both(Box::new(left), operator, Box::new(product(rest, depth)?));
     }
     Ok(left)
 }
@@ -239,7 +240,7 @@ fn sum(rest: &mut &str, depth: usize) -> ParseResult {
 fn product(rest: &mut &str, depth: usize) -> ParseResult {
     let mut left = atom(rest, depth)?;
     while let Some(operator) = take(rest, &['*', '/']) {
-        left = Node::Binary(Box::new(left), operator, Box::new(atom(rest, depth)?));
+        left = Node::Both(Box::new(left), operator, Box::new(atom(rest, depth)?));
     }
     Ok(left)
 }
