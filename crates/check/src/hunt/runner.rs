@@ -211,7 +211,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     /// Returns whether no earlier message has to arrive before the one at `index`.
     pub(super) fn can_arrive(&self, index: usize) -> bool {
         let in_flight = &self.run.in_flight;
-        self.is_clear(&in_flight[index], in_flight[..index].iter())
+        self.shares_no_queue(&in_flight[index], in_flight[..index].iter())
             || (self.world).can_overtake(&self.run.row, in_flight[index].packet)
     }
 
@@ -230,11 +230,11 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         let flight = &self.run.in_flight[index];
         let later = self.run.in_flight[index + 1..].iter();
         let later = later.filter(|it| self.world.also_cuts_off(flight.packet, it.packet));
-        self.world.is_orphaned(&self.run.row, flight.packet) && self.is_clear(flight, later)
+        self.world.is_orphaned(&self.run.row, flight.packet) && self.shares_no_queue(flight, later)
     }
 
     /// Returns whether none of `others` shares an ordered queue with `flight`.
-    fn is_clear<'f>(
+    fn shares_no_queue<'f>(
         &self,
         flight: &InFlight,
         mut others: impl Iterator<Item = &'f InFlight>,
@@ -354,7 +354,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             Action::Deliver { copy: true, .. } => {}
             _ => _ = flight.map(|index| self.run.in_flight.remove(index)),
         }
-        let old = self.run.in_flight.len();
+        let first_new = self.run.in_flight.len();
         let drawn = self.step(action, peer, drawn)?;
         if let Some(cue) = self.run.cues.last_mut() {
             (cue.outcome, cue.salt) = drawn;
@@ -364,7 +364,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         if self.is_limited && self.run.cues.len().is_multiple_of(CUES_PER_LIMIT_CHECK) {
             self.enforce_limits()?;
         }
-        self.drop_across(old).map(|()| true)
+        self.drop_across_partition(first_new).map(|()| true)
     }
 
     fn enforce_limits(&self) -> Result<(), Stop<S::Error>> {
@@ -395,7 +395,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             trace.global_event(act.clone());
         }
         self.run.cues.push(Cue::new(0, act, 0, 0));
-        self.drop_across(0)
+        self.drop_across_partition(0)
     }
 
     /// Resolves `cue` in the current state to an event and the index of its message.
@@ -516,7 +516,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     }
 
     /// Drops the messages from the index `first` on that cross the partition.
-    fn drop_across(&mut self, mut first: usize) -> Result<(), Stop<S::Error>> {
+    fn drop_across_partition(&mut self, mut first: usize) -> Result<(), Stop<S::Error>> {
         while let Some(partition) = &self.run.partition
             && let Some(offset) = (self.run.in_flight[first..].iter())
                 .position(|flight| self.world.crosses(partition, flight.packet))
