@@ -270,7 +270,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         }
     }
 
-    /// Begins a new run with `cues`, and adds to `skipped` the indices of those that are not
+    /// Replays `cues` in a new run, and adds to `skipped` the indices of those that are not
     /// enabled.
     pub(super) fn follow<'c>(
         &mut self,
@@ -417,6 +417,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
                 timer, is_early, ..
             } if *is_early || in_flight.is_empty() => {
                 *is_early = !in_flight.is_empty();
+                // Use the scripted timer if it is enabled, and otherwise the first that is.
                 *timer = local.timers.enabled().min_by_key(|it| it != timer)?;
                 let timer = *timer;
                 let early = *is_early;
