@@ -43,6 +43,7 @@ pub(crate) enum Call {
     },
     /// A send that waits for room in the outbox.
     SendWaiting {
+        /// The send's position in the wait queue. The lowest is admitted first.
         ticket: Tag,
         to: Public,
         message: Message,

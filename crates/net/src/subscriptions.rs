@@ -92,8 +92,8 @@ impl Net {
     ///
     /// # Errors
     ///
-    /// If the topic is invalid, the message is too long, it is private and no transport is, or the
-    /// queue for one of the subscribers is full. None of them gets the message then.
+    /// If the topic is invalid, the message is too long, it needs a private transport and there is
+    /// none, or the queue for one of the subscribers is full. None of them gets the message then.
     pub async fn publish(
         &self,
         topic: impl Into<String>,

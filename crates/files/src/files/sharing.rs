@@ -45,8 +45,8 @@ impl Files {
     ///
     /// # Errors
     ///
-    /// As [`Files::share_with`]; also if the text is too long, or `options` name, list or publish
-    /// it.
+    /// As [`Files::share_with`]; also if the text is too long, or if `options` set a name, or ask
+    /// to list or publish the share.
     pub async fn share_text(&self, text: &str, options: ShareOptions) -> Result<Share, Error> {
         self.release_texts().await;
         let text = text.to_owned();

@@ -204,7 +204,8 @@ pub enum Request {
     Read(Receipt),
     /// The application has read the job with this number.
     Begun(u64),
-    /// The reader with this tag wants to pass on the job with this number: [`Reply::MayBegin`].
+    /// The reader with this tag asks for permission to deliver the job with this number to the
+    /// application. [`Reply::MayBegin`] grants it.
     Begin(u64),
     /// The application has only another kind of receiver for an item on this topic.
     Misdirected(String),
