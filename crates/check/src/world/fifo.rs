@@ -32,12 +32,12 @@ impl<S: System> World<'_, S> {
     /// Applies queue order to a step: the packets behind the removed one advance by one position,
     /// and newly sent packets join the back of their queue.
     pub(super) fn in_order(&mut self, row: &Row, mut step: Step) -> Step {
-        let mut left = row.packets.clone();
-        left.retain(|packet| Some(*packet) != step.removed);
+        let mut remaining = row.packets.clone();
+        remaining.retain(|packet| Some(*packet) != step.removed);
         if let Some(removed) = step.removed {
             let position = self.packet(removed).position;
             let behind = self
-                .on_link(&left, removed)
+                .on_link(&remaining, removed)
                 .filter(|other| self.packet(*other).position > position);
             for packet in behind.collect::<Vec<_>>() {
                 let moved = self.at_position(packet, self.packet(packet).position - 1);
@@ -45,13 +45,13 @@ impl<S: System> World<'_, S> {
             }
         }
         let queue = |effect: &Effect| {
-            let mut all = left.clone();
+            let mut all = remaining.clone();
             for packet in effect.sent.iter().copied() {
                 let ahead = self.on_link(&all, packet).count();
                 all.push(self.at_position(packet, ahead as u32));
             }
             Effect {
-                sent: all[left.len()..].into(),
+                sent: all[remaining.len()..].into(),
                 ..effect.clone()
             }
         };
@@ -71,11 +71,11 @@ impl<S: System> World<'_, S> {
 
     /// Returns the packets of `row` as a row in which equal messages have equal numbers.
     pub(super) fn without_positions(&self, row: &Row) -> Row {
-        let mut plain = Row::of(Vec::new());
+        let mut unordered = Row::of(Vec::new());
         row.packets
             .iter()
-            .for_each(|packet| plain.add(self.at_head(*packet)));
-        plain
+            .for_each(|packet| unordered.add(self.at_head(*packet)));
+        unordered
     }
 
     /// Returns those of `packets` that share a queue with `packet`.
