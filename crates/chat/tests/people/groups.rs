@@ -82,7 +82,8 @@ fn only_the_creator_changes_the_membership() {
     run(&mut sim, 2);
     execute(&mut sim, 1, invite(&["carol"]));
     run(&mut sim, 2);
-    let refused = |event: &Event| matches!(event, Event::Refused { why } if why.contains("made"));
+    let refused =
+        |event: &Event| matches!(event, Event::Refused { why } if why.contains("creator"));
     assert!(user(&sim, 1).events.iter().any(refused));
     assert_eq!(user(&sim, 2).received().count(), 0);
 }

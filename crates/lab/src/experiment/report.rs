@@ -304,7 +304,7 @@ at = "10 s"
         for part in [
             "# A \\| B\n",
             "What to look at: &lt;b>.",
-            "3 runs of each variant, under the seeds 1 to 3",
+            "3 runs of each variant, with seeds 1 to 3",
             "```sh\npeerglass compare x.toml --runs 3\n```",
             "- **cost** (network.loss = 0.0): two: 2.00 to 2.00 times as much, compared with one",
             "`lookups.hops.mean` of the summary of each run",

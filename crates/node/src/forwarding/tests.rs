@@ -36,7 +36,7 @@ async fn no_mapping_is_requested_for_a_loopback_listener() {
     let Some(Forwarding::Closed(why)) = statuses.recv().await else {
         panic!("it was asked");
     };
-    assert!(why.contains("no private address"), "{why}");
+    assert!(why.contains("no private IPv4 address"), "{why}");
     mapping_task.close().await;
 }
 
