@@ -252,7 +252,8 @@ def as_table(fault: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a fault in the form of scenario files, with a duration instead of an end time."""
     if not hasattr(fault, "keys"):
         raise TypeError(
-            f"{fault!r} is not a fault: pass one flat list, as in [pg.crash(1), *more_faults]"
+            f"{fault!r} is not a fault such as pg.crash(1): "
+            "if it holds several, put * before it to pass them one by one"
         )
     table = in_file_form(listed_within({**fault}), Fault, (fault.get("kind", "fault"),))
     expanded = json.loads(_native.expand_fault(json.dumps(table)))

@@ -69,5 +69,5 @@ def test_peers_have_many_forms() -> None:
 
 def test_a_nested_list_of_faults_is_explained() -> None:
     nested: Any = [[pg.crash(1)]]
-    with pytest.raises(TypeError, match="is not a fault: pass one flat list"):
+    with pytest.raises(TypeError, match=r"is not a fault .* put \* before it"):
         pg.Scenario(pg.Protocol, peers=2, faults=nested)

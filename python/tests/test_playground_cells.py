@@ -1,6 +1,8 @@
 """A chapter's cells, natively. beds/platforms/test_chapters.py runs them in a browser."""
 
 import json
+import sys
+import warnings
 from typing import Any
 
 import pytest
@@ -34,6 +36,17 @@ def test_an_error_names_its_cell_and_line(source: str, cell: int, line: int, quo
     reply = run(worker, 2, source)
     assert reply["place"] == {"file": f"cell {cell}", "line": line}
     assert quoted in reply["text"] and "_cells.py" not in reply["text"]
+
+
+@pytest.mark.filterwarnings("always")
+def test_a_warning_names_its_cell_and_line(monkeypatch: pytest.MonkeyPatch) -> None:
+    def show(*details: Any) -> None:
+        sys.stderr.write(warnings.formatwarning(*details[:4]))
+
+    # pytest records warnings, where Python prints them.
+    monkeypatch.setattr(warnings, "showwarning", show)
+    reply = run(Worker(), 1, "import warnings\nwarnings.warn('odd')")
+    assert reply["printed"].startswith("cell 1:2: UserWarning: odd")
 
 
 @pytest.mark.parametrize(

@@ -56,7 +56,10 @@ class Places:
         """Returns the traceback of `why` within these files."""
         error = traceback.TracebackException.from_exception(why)
         error.stack[:] = [frame for frame in error.stack if frame.filename in self._editable]
-        text = "".join(error.format(chain=False))
+        return self.named("".join(error.format(chain=False)))
+
+    def named(self, text: str) -> str:
+        """Replaces the paths in a traceback or a warning by the names that the reader knows."""
         for path, name in self._editable.items():
             text = text.replace(path, name)
         return text

@@ -110,7 +110,7 @@ class Worker:
                 raise
             except BaseException as why:
                 reply = _of_error(why, places)
-        return json.dumps(reply | {"printed": printed.getvalue()})
+        return json.dumps(reply | {"printed": places.named(printed.getvalue())})
 
     def _carry_out(self, request: dict[str, Any], sources: Sources) -> Reply:
         if request["do"] == "test":
