@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING, Any, NoReturn, SupportsIndex
 from peerglass import _guesses, _native
 from peerglass._native import Peer, PeerglassError
 from peerglass._outcome import Outcome
+from peerglass._warn import warn
 from peerglass.faults import crash
-from peerglass.protocol import Emission, Event, World
+from peerglass.protocol import Emission, Event, Protocol, World
 
 if TYPE_CHECKING:
     from peerglass.request import Request
@@ -47,6 +48,14 @@ class LivePeer:
         # A cycle would keep the records of a simulation on disk until the garbage collector runs.
         self._owner = weakref.ref(simulation)
         self.peer = Peer(number)
+
+    if not TYPE_CHECKING:  # A type checker would accept every assignment.
+
+        def __setattr__(self, name: str, value: object) -> None:
+            is_initialized = "peer" in vars(self)
+            super().__setattr__(name, value)
+            if is_initialized and isinstance(self.state, Protocol) and hasattr(self.state, name):
+                warn(f"`{name}` of {self.peer} does not reach its protocol: set `.state.{name}`")
 
     @property
     def up(self) -> bool:

@@ -110,7 +110,9 @@ def newest(value: Versioned, known: Versioned | None) -> Versioned:
 def decided(method: str, choice: object, options: list[T]) -> T:
     """Returns the option that a subclass has chosen. Anything else would stall the protocol."""
     if isinstance(choice, bool) or choice not in options:
-        raise PeerglassError(f"`{method}` returned {choice!r}: return one of {options}")
+        shown = f"the list {choice}" if isinstance(choice, list) else repr(choice)
+        listed = ", ".join(map(repr, options))
+        raise PeerglassError(f"`{method}` returned {shown}: return one of {listed}")
     return next(option for option in options if option == choice)
 
 

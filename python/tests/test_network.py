@@ -191,6 +191,12 @@ def test_a_wrong_decision_names_its_method(method: str, result: object) -> None:
         seconds_for(PYTHON.but(protocol=wrong), 2, 11)
 
 
+def test_a_parameter_that_is_set_beside_the_state_warns() -> None:
+    peer: Any = started(PYTHON).peers[3]
+    with pytest.warns(UserWarning, match=r"`alpha` of p3 .* set `\.state\.alpha`"):
+        peer.alpha = 1
+
+
 def test_a_swarm_of_two_shares_a_file() -> None:
     sim = started(PYTHON.but(protocol=pg.Swarm, peers=2))
     assert sim.peers[1].fetch(sim.peers[0].share("film", size="1 MiB").wait()).wait() is None

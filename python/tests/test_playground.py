@@ -358,6 +358,21 @@ def test_an_edited_decision_takes_longer(
     assert seconds(text.replace(default, worse)) > seconds(text)
 
 
+@pytest.mark.parametrize(
+    ("name", "default", "wrong", "summary"),
+    [
+        ("kademlia", "alpha = 2", "alpha = 0", "no lookup finishes"),
+        ("kademlia", "candidates[0]", "candidates", "the list [p0]: return one of p0"),
+        ("swarm", "return waiting[0]", "return None", "0 of 7 receivers"),
+    ],
+)
+def test_an_edited_decision_that_stalls_is_explained(
+    pages: Pages, worker: Worker, name: str, default: str, wrong: str, summary: str
+) -> None:
+    text = pages[name].files[0].text.replace(default, wrong)
+    assert summary in ask(worker, pages[name], "run", text)["summary"]
+
+
 def test_an_edited_swarm_that_only_reciprocates_never_starts(pages: Pages, worker: Worker) -> None:
     strict = "return waiting[0] if file.received[waiting[0]] else None"
     text = pages["swarm"].files[0].text.replace("return waiting[0]", strict)

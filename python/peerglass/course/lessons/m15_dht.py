@@ -61,6 +61,7 @@ def ordered_ring(world: pg.World) -> None:
 def closest_found(run: pg.Run) -> None:
     """Every lookup finds the running node that is closest to its key."""
     exact = run.summary["lookups"]["exact"]
+    assert exact is not None, "no lookup finishes"
     assert exact == 1, f"only {exact:.0%} of the lookups find the closest node"
 
 

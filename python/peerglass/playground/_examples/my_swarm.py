@@ -49,7 +49,9 @@ def cost(run: pg.Run) -> str:
 
 
 def grid(run: pg.Run) -> pg.Replay:
-    return run.replay().presented(picture="blocks")
+    """Opens during the downloads."""
+    replay = run.replay()
+    return replay.presented(picture="blocks", opening=min(14, replay.end))
 
 
 MODULE = Module(
