@@ -17,6 +17,7 @@ from peerglass._native import PeerglassError
 from peerglass._world_faults import Fault, Injector, Point
 from peerglass._world_inputs import is_users
 from peerglass.replay import Replay
+from peerglass.units import _counted
 
 if TYPE_CHECKING:
     from peerglass.world import World
@@ -88,7 +89,7 @@ class WorldFound:
 
     def __str__(self) -> str:
         faults = ", ".join(f"{count:,} {kind}" for kind, count in self.faults.items()) or "none"
-        covered = f"{self.runs:,} run{'s' * (self.runs != 1)} (faults injected: {faults})"
+        covered = f"{_counted(self.runs, 'run')} (faults injected: {faults})"
         if self._failed:
             lines = [*self._story(), f"     covered  {covered}"]
         else:

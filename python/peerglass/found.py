@@ -15,6 +15,7 @@ from peerglass._native import PeerglassError
 from peerglass._story import in_lines, links
 from peerglass.replay import Replay
 from peerglass.run import Run
+from peerglass.units import _counted
 
 _INDEPENDENT_CLOCKS = "independent: one may be slow, or stop while others run"
 _UNTRIED = "the `at_rest` invariants were never evaluated: no run becomes quiescent"
@@ -217,7 +218,7 @@ def _covered(answer: Mapping[str, Any]) -> str:
         others = f", and {answer['runs'] - 1:,} runs like it" if answer["runs"] > 1 else ""
         return f"the {count} events of the counterexample{skipped}{others}"
     if request.method == "hunt":
-        runs = f"{answer['runs']:,} random run{'s' * (answer['runs'] != 1)}"
+        runs = _counted(answer["runs"], "random run")
         return f"{runs} with {_at_most(request.max_faults)}"
     if answer["complete"] and not answer["gaps"]:
         return "every reachable state"
