@@ -1,5 +1,5 @@
-//! Scaffolding that the tests of several crates share: sizes, skips, test beds and third-party
-//! programs.
+//! Scaffolding that the tests of several crates share: sizes, seeds, skips, test beds and
+//! third-party programs.
 //!
 //! A *test bed* is a scripted environment with real third-party software, such as Tor or BlueZ.
 #![allow(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
@@ -9,9 +9,13 @@ pub mod outside;
 
 use std::fs::File;
 use std::io::Write;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, io, thread};
+
+/// The root of the repository.
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 /// The exit code of a script that cannot run on this machine.
 const CANNOT_RUN: i32 = 77;
@@ -24,6 +28,21 @@ pub fn is_long() -> bool {
 /// Returns `full` in the long tier, and otherwise `small`.
 pub fn sized<T>(small: T, full: T) -> T {
     if is_long() { full } else { small }
+}
+
+/// Returns the seeds of a generated test: `fixed`, or as many new ones in `cargo xtask explore`.
+///
+/// The test must pass with any seeds. `explore` finds the test by this call, which must be in the
+/// test or in a function of the same file.
+pub fn seeds(fixed: Range<u64>) -> Range<u64> {
+    let offset = env::var("PEERGLASS_SEED_OFFSET").map_or(0, |it| it.parse().unwrap());
+    fixed.start + offset..fixed.end + offset
+}
+
+/// Returns the text of a page such as `docs/filters.md`. With `include_str!`, editing the page
+/// would compile the test again.
+pub fn page(path: &str) -> String {
+    std::fs::read_to_string(Path::new(ROOT).join(path)).unwrap()
 }
 
 /// Reports that the calling test cannot run on this machine. The test should then return.
@@ -71,7 +90,7 @@ pub fn bed(part: &str) -> Option<PathBuf> {
 
 /// Returns the path of a script in the repository's `beds/`.
 pub fn bed_script(name: &str) -> PathBuf {
-    Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../beds")).join(name)
+    Path::new(ROOT).join("beds").join(name)
 }
 
 /// Returns a command that runs its arguments in a virtual machine with BlueZ, or skips the test.
