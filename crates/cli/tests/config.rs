@@ -87,7 +87,7 @@ fn each_value_is_shown_with_its_source() {
 
 #[test]
 fn the_file_in_the_manual_is_valid() {
-    let manual = include_str!("../../../docs/settings.md");
+    let manual = test_support::page("docs/settings.md");
     let (_, rest) = manual.split_once("```toml\n").unwrap();
     let home = with_settings(rest.split("```").next().unwrap());
     let shown = home.json(&["config", "--json"]);

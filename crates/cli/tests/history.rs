@@ -1,11 +1,13 @@
 //! `peerglass history`.
 
+use std::sync::LazyLock;
+
 use peerglass_trace::RunHeader;
 use serde_json::json;
 
 use crate::support::Home;
 
-const MANUAL: &str = include_str!("../../../docs/history.md");
+static MANUAL: LazyLock<String> = LazyLock::new(|| test_support::page("docs/history.md"));
 
 /// Returns the manual's first block of code in this language.
 fn block(language: &str) -> &'static str {

@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn every_seed_ends_with_a_complete_split_in_halves() {
-        for (seed, nodes) in (0..300).zip((2..9).cycle()) {
+        for (seed, nodes) in test_support::seeds(0..300).zip((2..9).cycle()) {
             let faults = faults(Nemesis::Partition, nodes, seed);
             assert!(faults[0].start.is_zero());
             assert!(faults.windows(2).all(|pair| pair[0].end <= pair[1].start));
@@ -184,7 +184,7 @@ mod tests {
 
     #[test]
     fn a_single_node_can_be_killed_but_not_partitioned() {
-        for seed in 0..20 {
+        for seed in test_support::seeds(0..20) {
             let partitions = [Nemesis::Partition, Nemesis::OneWay].map(|it| faults(it, 1, seed));
             assert!(partitions.concat().iter().all(|it| it.cuts.is_empty()));
             assert_eq!(faults(Nemesis::Kill, 1, seed)[0].nodes, [0]);

@@ -8,8 +8,6 @@ use std::process::Command;
 
 use uniffi::{GenerateOptions, TargetLanguage};
 
-const MANUAL: &str = include_str!("../../../docs/mobile.md");
-
 /// Returns the shared library, which Cargo builds beside this program.
 fn library() -> PathBuf {
     let name = format!("{DLL_PREFIX}peerglass_mobile{DLL_SUFFIX}");
@@ -38,7 +36,8 @@ fn kotlin_peers_deliver_each_message_once_across_loss_and_a_suspension() {
 
     let folder = tempfile::tempdir().unwrap();
     generate(TargetLanguage::Kotlin, folder.path());
-    let examples = MANUAL.split("```kotlin\n").skip(1);
+    let manual = test_support::page("docs/mobile.md");
+    let examples = manual.split("```kotlin\n").skip(1);
     let examples: String = examples.filter_map(|it| it.split("```").next()).collect();
     fs::write(folder.path().join("Manual.kt"), examples).unwrap();
     let output = Command::new("bash")

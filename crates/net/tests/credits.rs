@@ -15,7 +15,7 @@ fn balance(world: &mut World, net: &Net, who: Public, resource: &str) -> u64 {
 
 #[test]
 fn of_two_holders_one_is_credited_once_despite_loss_duplicates_and_crashes_of_the_issuer() {
-    for seed in 0..8 {
+    for seed in test_support::seeds(0..8) {
         let mut world = World::new(seed);
         let issuer = world.open("issuer");
         world.set_strangers("issuer", Strangers::Welcome);

@@ -192,7 +192,7 @@ fn a_wrong_code_is_reported_to_both_sides_and_the_right_one_still_works() {
 /// The words select the giver; the number need not be unique.
 #[test]
 fn the_words_select_between_codes_with_one_number() {
-    for seed in 0..10 {
+    for seed in test_support::seeds(0..10) {
         let mut world = World::new(8, seed);
         for (giver, code) in [(0, "417-zebra-zoo"), (1, CODE), (2, "417-able-about")] {
             world.give(giver, code, 1);
@@ -423,7 +423,7 @@ fn message(rng: &mut Rng) -> Message {
 fn random_messages_neither_panic_nor_authenticate() {
     use peerglass_core::{Acquaintances, Cx, Effect, Protocol};
     let config = Config::default();
-    for seed in 0..100 {
+    for seed in test_support::seeds(0..100) {
         let mut one = Handover::default();
         let mut rng = Rng::new(seed);
         let mut effects: Vec<Effect<Handover>> = Vec::new();

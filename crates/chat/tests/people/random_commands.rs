@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use peerglass_chat::{Command, Config, Delivery, Offer, Picture};
 use peerglass_core::Rng;
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use crate::world::{NAMES, crash, dm, execute, lossy, restart, run, user};
 
@@ -91,7 +91,7 @@ fn random_command(rng: &mut Rng, number: u64) -> Command {
 
 #[test]
 fn among_random_commands_a_message_reaches_one_person_once() {
-    for seed in 0..sized(2, 6) {
+    for seed in seeds(0..sized(2, 6)) {
         let config = Config {
             patience: Duration::from_secs(300),
             members: 2,

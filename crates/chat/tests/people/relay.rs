@@ -37,7 +37,7 @@ fn texts(sim: &World, who: u32) -> Vec<&str> {
 
 #[test]
 fn members_hear_each_other_once_and_in_order_whoever_restarts() {
-    for seed in 0..3 {
+    for seed in test_support::seeds(0..3) {
         let mut sim = star(seed, 0.2, DAY);
         for (who, text) in [(0, "one"), (1, "two"), (2, "three")] {
             say(&mut sim, 1, text);

@@ -29,7 +29,7 @@ fn two(seed: u64, loss: f64) -> World {
 
 #[test]
 fn messages_in_flight_fail_over_to_the_relay_and_arrive_once() {
-    for seed in 0..4 {
+    for seed in test_support::seeds(0..4) {
         let mut world = two(seed, 0.2);
         world.inject_fault(LAN, LinkFault::Cut, [20, 60]);
         world.inject_fault(RELAY, LinkFault::Delay(Duration::from_millis(80)), [0, 999]);

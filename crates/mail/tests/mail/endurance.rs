@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use peerglass_core::{Peer, Rng};
 use peerglass_mail::{Command, Config, Draft, Event, State};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use crate::pair::{ALICE, BOB, Pair};
 use crate::world::{World, config, key, strangers};
@@ -18,7 +18,7 @@ const BURST: usize = 60;
 /// remember every event.
 #[test]
 fn over_ten_weeks_of_faults_messages_arrive_once_and_in_order_and_leave_only_ranges() {
-    for seed in 0..sized(1, 3) {
+    for seed in seeds(0..sized(1, 3)) {
         let config = Config {
             announce: HOUR * 6,
             ..config()

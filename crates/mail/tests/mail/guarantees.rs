@@ -21,7 +21,7 @@ fn a_message_is_delivered() {
 /// Checks all guarantees on a network that loses 40 % of the packets and duplicates 10 %.
 #[test]
 fn messages_arrive_once_and_in_order_despite_loss() {
-    for seed in 0..6 {
+    for seed in test_support::seeds(0..6) {
         let mut world = world(3, seed, 0.4, 0.1);
         let mut rng = Rng::new(seed);
         for number in 0..40 {
@@ -236,7 +236,7 @@ fn a_message_can_be_cancelled_until_it_has_arrived() {
 
 #[test]
 fn a_refusal_that_is_lost_is_repeated_as_a_refusal() {
-    for seed in 0..20 {
+    for seed in test_support::seeds(0..20) {
         let config = Config {
             held: 0,
             ..config()

@@ -78,7 +78,7 @@ fn ignored_strangers_are_not_reported() {
 #[test]
 fn a_flood_of_invalid_frames_changes_nothing_and_stays_bounded() {
     let mut world = crate::world::world(2, 1, 0.0, 0.0);
-    let mut rng = Rng::new(1);
+    let mut rng = Rng::new(test_support::seeds(1..2).start);
     for _ in 0..5_000 {
         let mut bytes = vec![0; rng.index(1024) + 1];
         rng.fill(&mut bytes);

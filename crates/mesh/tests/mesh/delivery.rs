@@ -71,11 +71,9 @@ fn lossy_mesh(seed: u64) {
     );
 }
 
-/// `PEERGLASS_MESH_SEEDS` sets the number of seeds.
 #[test]
 fn among_50_peers_with_20_percent_loss_every_message_arrives_once() {
-    let seeds = std::env::var("PEERGLASS_MESH_SEEDS").map_or(2, |it| it.parse().unwrap());
-    (0..seeds).for_each(lossy_mesh);
+    test_support::seeds(0..2).for_each(lossy_mesh);
 }
 
 #[test]
@@ -165,7 +163,7 @@ fn equal_texts_of_one_instant_are_two_messages() {
 
 #[test]
 fn restarts_at_any_moment_lose_and_duplicate_nothing() {
-    for seed in 0..8 {
+    for seed in test_support::seeds(0..8) {
         let mut world = World::with(3, seed, 0.1, config()).in_line(3);
         let mut rng = Rng::new(seed);
         let texts: Vec<String> = (0..12).map(|number| format!("{number:02}")).collect();

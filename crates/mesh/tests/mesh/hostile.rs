@@ -263,7 +263,7 @@ fn mutated_traffic_causes_no_panic_and_no_delivery() {
     let is_text = |it: &Event| matches!(it, Event::Public { .. } | Event::Private { .. });
     assert_eq!(world.count(1, is_text), 3);
     let recorded = world.writes(0, 1);
-    let mut rng = Rng::new(1);
+    let mut rng = Rng::new(test_support::seeds(1..2).start);
     for _ in 0..5000 {
         let mut bytes = rng.pick(&recorded).unwrap().to_vec();
         for _ in 0..=rng.below(3) {

@@ -105,7 +105,7 @@ fn random_packet(rng: &mut Rng, signer: &Identity) -> Packet {
 }
 
 fn random_packets(oracle: &mut Oracle) {
-    let rng = &mut Rng::new(1);
+    let rng = &mut Rng::new(test_support::seeds(1..2).start);
     for _ in 0..1000 {
         let ours = random_packet(rng, &oracle.identity);
         let fields = oracle.describe(&ours);
@@ -166,7 +166,7 @@ fn announces(oracle: &mut Oracle) {
 }
 
 fn filters(oracle: &mut Oracle) {
-    let rng = &mut Rng::new(1);
+    let rng = &mut Rng::new(test_support::seeds(1..2).start);
     let kinds = [1, 2, 3, 0x10, 0x11, 0x20, 0x21, 0x22];
     for (count, kind) in [0, 1, 2, 3, 77, 354, 355, 500].into_iter().zip(kinds) {
         let id = |_| u128::from(rng.bits()).to_be_bytes();

@@ -13,7 +13,8 @@
 //! | known outcome | every request is answered or refused, unless there was an outage |
 //! | bounded | memory, disk and timers stay under fixed sizes |
 //!
-//! `PEERGLASS_LONG=1` runs more and longer plans, and `PEERGLASS_PLANS=7..8` selects seeds.
+//! `PEERGLASS_LONG=1` runs more and longer plans. To try other seeds, run
+//! `cargo xtask explore MINUTES net -k world::endurance`.
 
 mod apps;
 
@@ -26,7 +27,7 @@ use peerglass_core::{Peer, Rng};
 use peerglass_mail::dialling::Request::{MaxKeys, MaxPeers};
 use peerglass_mail::endpoint::Request;
 use peerglass_record::Off;
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use self::apps::{Outcome, Shared};
 use crate::subscriptions::{Publication, Subscribe};
@@ -66,10 +67,11 @@ fn the_work_for_mixed_traffic_stays_flat_over_ninety_days() {
 }
 
 fn run_fault_plans(traffic: Traffic) {
-    let (seeds, days) = sized((0..1, 21), (0..20, 70));
+    let seeds = seeds(0..sized(1, 20));
+    let days = sized(21, 70);
     let mut overflows = BTreeSet::new();
-    for seed in super::search::chosen_seeds().unwrap_or(seeds) {
-        println!("replay with PEERGLASS_PLANS={seed}..{}", seed + 1);
+    for seed in seeds.clone() {
+        println!("seed {seed}");
         let mut run = Run::new(seed, traffic);
         let mut rng = Rng::new(seed);
         for day in 0..days {
@@ -80,11 +82,14 @@ fn run_fault_plans(traffic: Traffic) {
             overflows.extend(run.overflows());
         }
     }
-    for item in ["outbox", "inbox", "held", "request"] {
-        assert!(
-            overflows.contains(item),
-            "{item} is not among {overflows:?}"
-        );
+    // The fixed plans must reach every limit. Another plan may miss one by chance.
+    if seeds.start == 0 {
+        for item in ["outbox", "inbox", "held", "request"] {
+            assert!(
+                overflows.contains(item),
+                "{item} is not among {overflows:?}"
+            );
+        }
     }
 }
 

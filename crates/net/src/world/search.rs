@@ -9,13 +9,13 @@
 //! | truth | a message reported as delivered is on the receiver's disk |
 //! | at most once | no request runs twice, and none runs that is reported as not sent |
 //!
-//! A failing plan is shrunk and printed. `PEERGLASS_PLANS=0..5000` searches other seeds.
+//! A failing plan is shrunk and printed. To search other seeds, run
+//! `cargo xtask explore MINUTES net -k world::search`.
 
 mod plan;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use std::time::Duration;
 use peerglass_core::{Peer, Time};
 use peerglass_record::Off;
 use peerglass_sim::{LinkFault, Meddling, PeerFault};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use self::plan::{CARRIERS, LONGEST_FAULT, NAMES, Plan, Step};
 use crate::{About, AskError, Config, Id, Item, Message, Net, Public, Tier, Unanswered, World};
@@ -37,7 +37,7 @@ const SETTLE_TIME: Duration = Duration::from_secs(3600);
 
 #[test]
 fn messages_arrive_once_a_path_exists_and_requests_run_at_most_once() {
-    let seeds = chosen_seeds().unwrap_or(0..sized(6, 30));
+    let seeds = seeds(0..sized(6, 30));
     let mut total = Coverage::default();
     for seed in seeds.clone() {
         let plan = Plan::random(seed);
@@ -46,20 +46,15 @@ fn messages_arrive_once_a_path_exists_and_requests_run_at_most_once() {
             let fails = |plan: &Plan| run(plan, &mut Coverage::default()).err();
             let plan = plan.shrink(|plan| fails(plan).is_some());
             let why = fails(&plan).unwrap();
-            let next = seed + 1;
-            panic!("{why}\n{plan:?}\nreplay with PEERGLASS_PLANS={seed}..{next}");
+            let replay = format!("cargo xtask test net -k world::search --seed {seed}");
+            panic!("{why}\n{plan:?}\nreplay with `{replay}`");
         }
     }
-    // A single plan may have no case of some kind, but a search must.
-    let least = total.direct.min(total.forwarded).min(total.requests);
-    assert!(least >= seeds.count() / 4, "{total:?}");
-}
-
-/// Returns the seeds that `PEERGLASS_PLANS` selects.
-pub(super) fn chosen_seeds() -> Option<Range<u64>> {
-    let seeds = std::env::var("PEERGLASS_PLANS").ok()?;
-    let (first, end) = seeds.split_once("..").expect("a range, like 0..5000");
-    Some(first.parse().unwrap()..end.parse().unwrap())
+    // The fixed plans must have cases of every kind. A few others may lack one by chance.
+    if seeds.start == 0 {
+        let least = total.direct.min(total.forwarded).min(total.requests);
+        assert!(least >= seeds.count() / 4, "{total:?}");
+    }
 }
 
 /// The number of cases to which the invariants applied.

@@ -38,7 +38,7 @@ fn contacts(world: &mut World, net: &Net) -> Vec<Public> {
 
 #[test]
 fn a_dial_succeeds_despite_loss_and_duplication() {
-    for seed in 0..5 {
+    for seed in test_support::seeds(0..5) {
         let (mut world, alice, bob) = world(seed, Strangers::Welcome);
         world.trouble("websocket", Trouble::Loss(0.4), MINUTE * 9);
         world.trouble("websocket", Trouble::Doubles(0.4), MINUTE * 9);

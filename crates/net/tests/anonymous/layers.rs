@@ -11,7 +11,7 @@ use super::leaks::{HOUR, frames_on, pair, run_beside, secs};
 
 #[test]
 fn private_requests_and_their_answers_cause_no_frame_on_the_lan() {
-    for seed in 0..4 {
+    for seed in test_support::seeds(0..4) {
         let (mut world, [alice, bob]) = pair(seed);
         let wire = world.capture();
         world.trouble("tor", Trouble::Loss(0.4), HOUR);
@@ -30,7 +30,7 @@ fn private_requests_and_their_answers_cause_no_frame_on_the_lan() {
 
 #[test]
 fn private_calls_search_and_probe_on_private_paths_only() {
-    for seed in 0..4 {
+    for seed in test_support::seeds(0..4) {
         let (mut world, [alice, bob]) = pair(seed);
         // The record that the provider pushes is lost, so the caller has to search for it.
         world.trouble("lan", Trouble::Cut, secs(5));

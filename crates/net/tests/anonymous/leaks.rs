@@ -85,7 +85,7 @@ fn card_in(packet: &Packet) -> Option<Card> {
 
 #[test]
 fn private_messages_cause_no_frame_on_the_lan_despite_loss_and_an_outage() {
-    for seed in 0..6 {
+    for seed in test_support::seeds(0..6) {
         let (mut world, [alice, bob]) = pair(seed);
         let wire = world.capture();
         for carrier in ["lan", "tor"] {

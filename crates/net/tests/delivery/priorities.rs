@@ -202,7 +202,7 @@ fn what_expires_or_is_cancelled_in_the_queue_is_never_sent() {
 
 #[test]
 fn each_priority_keeps_its_order_under_loss_and_duplication() {
-    for seed in 0..3 {
+    for seed in test_support::seeds(0..3) {
         let mut link = Link::new(seed);
         link.world.trouble("radio", Trouble::Loss(0.15), HOUR);
         link.world.trouble("radio", Trouble::Doubles(0.1), HOUR);

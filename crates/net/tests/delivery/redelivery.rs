@@ -146,7 +146,7 @@ fn a_dead_letter_needs_no_new_room_and_keeps_its_own_until_it_is_accepted() {
 
 #[test]
 fn crashes_neither_lose_nor_duplicate_a_dead_letter() {
-    for seed in 0..5 {
+    for seed in test_support::seeds(0..5) {
         let (mut world, ..) = delivered(&["job"; 20]);
         let tries = Rc::new(RefCell::new(BTreeSet::new()));
         let noted = Rc::clone(&tries);

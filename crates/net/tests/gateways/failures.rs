@@ -7,7 +7,7 @@ use peerglass_core::Rng;
 use peerglass_net::credits::{Allowance, FORWARDED};
 use peerglass_net::gateways::MAX_HOPS;
 use peerglass_net::{Message, State};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use super::site::{LAN, RADIO, Site, WEB, secs};
 
@@ -283,9 +283,7 @@ fn try_topology(seed: u64) {
     site.world.check().unwrap();
 }
 
-/// More seeds: `PEERGLASS_TOPOLOGIES=200 cargo test -p peerglass-net random_topologies`.
 #[test]
 fn in_random_topologies_with_crashes_routes_match_a_breadth_first_search() {
-    let seeds = std::env::var("PEERGLASS_TOPOLOGIES").map_or(3, |it| it.parse().unwrap());
-    (0..seeds).for_each(try_topology);
+    seeds(0..3).for_each(try_topology);
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use peerglass_core::Rng;
 use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::{Item, Trouble};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use super::*;
 
@@ -73,7 +73,7 @@ fn members_on_a_lan_find_each_other_and_use_no_gateway() {
 
 #[test]
 fn all_members_of_any_connected_graph_hear_each_other() {
-    for seed in 0..sized(1, 20) {
+    for seed in seeds(0..sized(1, 20)) {
         for (carriers, loss) in [(LAN, 0.0), (LAN, 0.1), (WEB, 0.0), (WEB, 0.1)] {
             let mut world = world(seed);
             let links = random_links(seed, 7);

@@ -18,12 +18,12 @@ fn every_example_is_in_this_file() {
     let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let here = words(include_str!("manual.rs"));
     for page in [
-        include_str!("../../../../docs/messages.md"),
-        include_str!("../../../../docs/transports.md"),
-        include_str!("../../../../docs/testing.md"),
-        include_str!("../../../../docs/reference/messages.md"),
-        include_str!("../../../../docs/reference/transports.md"),
-        include_str!("../../../../docs/reference/testing.md"),
+        test_support::page("docs/messages.md"),
+        test_support::page("docs/transports.md"),
+        test_support::page("docs/testing.md"),
+        test_support::page("docs/reference/messages.md"),
+        test_support::page("docs/reference/transports.md"),
+        test_support::page("docs/reference/testing.md"),
     ] {
         for rest in page.split("```rust").skip(1) {
             let (example, _) = rest.split_once("```").unwrap();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::channel::mpsc;
 use futures::{FutureExt, StreamExt, stream};
 use peerglass_net::{Message, Net, Priority, Received, Redelivery};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use super::jobs::{Log, worker};
 use super::{SECOND, Scene};
@@ -133,7 +133,7 @@ impl Poisoning {
 
 #[test]
 fn only_the_job_that_kills_its_workers_becomes_a_dead_letter() {
-    for seed in 0..sized(1, 10) {
+    for seed in seeds(0..sized(1, 10)) {
         for case in Poisoning::all() {
             let (dead, work) = case.run(seed);
             assert_eq!(dead, ["poison"], "seed {seed}: {case:?}");

@@ -7,7 +7,7 @@ use futures::FutureExt;
 use peerglass_core::Rng;
 use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::{Net, Trouble};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use super::{SECOND, Scene, durable, member};
 
@@ -155,7 +155,7 @@ fn random_faults_lose_nothing_durable_and_repeat_or_reorder_nothing() {
         ("other", worker),
         ("live", ">".into()),
     ];
-    for seed in 0..sized(4, 12) {
+    for seed in seeds(0..sized(4, 12)) {
         let mut scene = Scene::new(seed);
         let mut rng = Rng::new(seed);
         let logs = peers.clone().map(|(name, options)| {

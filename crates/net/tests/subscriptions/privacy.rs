@@ -27,7 +27,7 @@ fn private(text: &str) -> Message {
 
 #[test]
 fn a_private_publication_causes_no_plain_frame_despite_loss_an_outage_and_a_lapse() {
-    for (seed, outage) in (0..6).zip([0, 40, 300].into_iter().cycle()) {
+    for (seed, outage) in test_support::seeds(0..6).zip([0, 40, 300].into_iter().cycle()) {
         let mut scene = scene(seed);
         let (_, all) = scene.subscriber("bob", durable());
         let _others = (scene.subscriber("carol", ">"), scene.contact("dave"));

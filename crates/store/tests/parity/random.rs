@@ -14,8 +14,12 @@ const SPARE: usize = 2;
 
 #[test]
 fn random_damage_is_repaired_or_explained() {
-    let repaired = (0..60).filter(|seed| trial(*seed)).count();
-    assert!((20..60).contains(&repaired), "both occur: {repaired}");
+    let seeds = test_support::seeds(0..60);
+    let repaired = seeds.clone().filter(|seed| trial(*seed)).count();
+    // With other seeds, the count may leave this range by chance.
+    if seeds.start == 0 {
+        assert!((20..60).contains(&repaired), "both occur: {repaired}");
+    }
 }
 
 /// Returns whether everything was repaired.
