@@ -188,11 +188,15 @@ fn queues_and_sets_of_distinct_items_agree_with_a_search_of_all_orders() {
     for datatype in [Queue, Set] {
         let mut valid = 0;
         let mut reasons = std::collections::BTreeSet::new();
-        for seed in 0..4000 {
+        for seed in test_support::seeds(0..4000) {
             let history = concurrent(datatype, seed, 8, 0.25);
             let verdict = check(&history, datatype, Linearizable);
             let expected = oracle(datatype, &history, true);
-            assert_eq!(verdict.is_valid(), expected, "{verdict} {history:#?}");
+            assert_eq!(
+                verdict.is_valid(),
+                expected,
+                "seed {seed}: {verdict} {history:#?}"
+            );
             valid += usize::from(expected);
             let reason = verdict.to_string().lines().nth(2).map(str::to_owned);
             reasons.extend(reason.map(|it| it.replace(char::is_numeric, "")));
@@ -234,9 +238,12 @@ fn an_eventual_set_may_be_stale_until_its_last_read() {
         anomaly(json!([3]), json!([1])).unwrap(),
         "unexpected-element"
     );
-    for seed in 0..500 {
+    for seed in test_support::seeds(0..500) {
         let history = generate(Set, seed);
-        assert!(check(&history, Set, Eventual).is_valid() || !oracle(Set, &history, true));
+        assert!(
+            check(&history, Set, Eventual).is_valid() || !oracle(Set, &history, true),
+            "seed {seed}"
+        );
     }
 }
 
@@ -244,10 +251,13 @@ fn an_eventual_set_may_be_stale_until_its_last_read() {
 fn sequential_histories_read_their_writes_and_some_others_do_not() {
     for datatype in [Register, Kv] {
         let mut violated = 0;
-        for seed in 0..2000 {
+        for seed in test_support::seeds(0..2000) {
             let history = generate(datatype, seed);
             if !check(&history, datatype, ReadYourWrites).is_valid() {
-                assert!(!oracle(datatype, &history, false), "{history:#?}");
+                assert!(
+                    !oracle(datatype, &history, false),
+                    "seed {seed}: {history:#?}"
+                );
                 violated += 1;
             }
         }
@@ -258,14 +268,17 @@ fn sequential_histories_read_their_writes_and_some_others_do_not() {
 #[test]
 fn a_small_budget_gives_the_right_verdict_or_none() {
     let mut undecided = 0;
-    for seed in 0..300 {
+    for seed in test_support::seeds(0..300) {
         let history = generate(Register, seed);
         for consistency in Register.consistencies() {
             let whole = check(&history, Register, *consistency);
             let checker = Checker::new(Register).consistency(*consistency);
             let verdict = checker.steps(seed % 30).check(&history).unwrap();
             undecided += usize::from(verdict == Verdict::Undecided);
-            assert!([whole.name(), "undecided"].contains(&verdict.name()));
+            assert!(
+                [whole.name(), "undecided"].contains(&verdict.name()),
+                "seed {seed}"
+            );
         }
     }
     assert!(undecided > 50, "{undecided}");

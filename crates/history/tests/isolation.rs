@@ -403,7 +403,9 @@ fn verdicts_agree_with_adya_at_every_level() {
 
 #[test]
 fn serializability_and_snapshot_isolation_agree_with_a_search_of_all_orders() {
-    for (datatype, seed) in (0..400).flat_map(|seed| [(ListAppend, seed), (RwRegister, seed)]) {
+    for (datatype, seed) in
+        test_support::seeds(0..400).flat_map(|seed| [(ListAppend, seed), (RwRegister, seed)])
+    {
         let mut lines = generate(datatype, seed, 5);
         if seed % 3 == 0 {
             lines = lines.replacen(r#""ok""#, r#""info""#, 1);

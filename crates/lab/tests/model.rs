@@ -105,7 +105,7 @@ fn permanent_crashes_rule_out_restarts_also_in_a_hunt() {
         assert!(why.contains(remedy), "{why}");
     }
     let scenario = parse(&format!("{RAFT}{BOTH}")).unwrap();
-    let drawn = (0..100).flat_map(|seed| {
+    let drawn = test_support::seeds(0..100).flat_map(|seed| {
         Drawing {
             most: 8,
             byzantine: false,

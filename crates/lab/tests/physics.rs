@@ -8,7 +8,7 @@ use peerglass_lab::{Run, Scenario, Summary};
 use peerglass_trace::anomalies::Anomalies;
 use peerglass_trace::pairs::{HORIZON, Pairs};
 use peerglass_trace::{Record, Row, Source, What};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 const START: f64 = 20.0;
 const MIB: f64 = (1 << 20) as f64;
@@ -212,7 +212,7 @@ fn without_faults_every_download_finishes_above_its_bound_and_with_few_duplicate
 #[test]
 fn under_faults_no_link_is_overloaded_and_no_byte_leaves_a_peer_that_is_down() {
     let mut interrupted = 0;
-    for case in (0..sized(40, 1000)).map(|seed| Case::new(seed, true)) {
+    for case in seeds(0..sized(40, 1000)).map(|seed| Case::new(seed, true)) {
         let (summary, records) = case.run();
         let deliveries = deliveries(&records);
         case.check_capacity(&deliveries);

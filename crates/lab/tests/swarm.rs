@@ -7,7 +7,7 @@ use peerglass_core::{Peer, Rng};
 use peerglass_lab::files::host::Answer;
 use peerglass_lab::{Run, Scenario};
 use peerglass_trace::Off;
-use test_support::sized;
+use test_support::{seeds, sized};
 
 const MIB: f64 = (1 << 20) as f64;
 
@@ -356,8 +356,12 @@ fn pauses_and_slow_drivers_make_no_honest_peer_an_offender() {
         };
         let paused = (0..20).fold(swarm.clone(), pause);
         let slowed = swarm.with("0..4", 0.0, "kind = 'slow'\neach = '2 ms'");
-        for seed in 0..sized(2, 20) {
-            assert_eq!((paused.run(seed).whole, slowed.run(seed).whole), (5, 5));
+        for seed in seeds(0..sized(2, 20)) {
+            assert_eq!(
+                (paused.run(seed).whole, slowed.run(seed).whole),
+                (5, 5),
+                "seed {seed}"
+            );
         }
     }
 }

@@ -238,7 +238,7 @@ fn message(rng: &mut Rng) -> Message {
 #[test]
 fn random_messages_cause_no_panic() {
     let config = Config::default();
-    for seed in 0..500 {
+    for seed in test_support::seeds(0..500) {
         let mut swim = Swim::default();
         let mut rng = Rng::new(seed);
         for second in 0..50 {
@@ -255,7 +255,10 @@ fn random_messages_cause_no_panic() {
                 swim.on_message(from, message(&mut rng), &mut cx);
             }
         }
-        assert!(swim.living().all(|peer| peer != Peer(0) && peer.0 < 6));
+        assert!(
+            swim.living().all(|peer| peer != Peer(0) && peer.0 < 6),
+            "seed {seed}"
+        );
     }
 }
 

@@ -10,14 +10,14 @@ use peerglass_lab::{Findings, Scenario};
 use peerglass_record::Focus;
 use peerglass_trace::{Capture, Off, Record, Recorder};
 
-use crate::scenarios::{assert_same_findings, cases, small};
+use crate::scenarios::{SEEDS, assert_same_findings, cases, small};
 
 /// The protocols whose peers hold Noise sessions and RNGs for secrets, which are not `Clone`.
 const WITHOUT_CHECKPOINTS: [&str; 2] = ["mesh", "mix"];
 
 #[test]
 fn every_protocol_repeats_its_records_under_faults() {
-    for (scenario, capture) in cases(4, 1) {
+    for (scenario, capture) in cases(test_support::seeds(SEEDS), 4, 1) {
         let repeatable = Repeatable::new(&scenario, scenario.seed, capture)
             .unwrap()
             .unwrap();

@@ -1,5 +1,7 @@
 //! Generated scenarios for every protocol of the catalog.
 
+use std::ops::Range;
+
 use peerglass_catalog::protocols;
 use peerglass_core::Time;
 use peerglass_lab::hunt::Drawing;
@@ -23,14 +25,21 @@ const VARIANTS: [(&str, Capture); 4] = [
     ),
 ];
 
+/// More seeds than [`cases`] takes in any tier.
+pub(crate) const SEEDS: Range<u64> = 0..10_000;
+
 /// Generates `rounds` scenarios with random faults for each protocol, the first at full capture.
 /// Each is printed, so the output of a failed test ends with its scenario. The default tier takes
 /// one in every `step`; the long tier takes all of 40 rounds.
-pub(crate) fn cases(rounds: usize, step: usize) -> impl Iterator<Item = (Scenario, Capture)> {
+pub(crate) fn cases(
+    seeds: Range<u64>,
+    rounds: usize,
+    step: usize,
+) -> impl Iterator<Item = (Scenario, Capture)> {
     let variants = VARIANTS.iter().cycle().take(sized(rounds, 40));
     let pairs = variants.flat_map(|variant| protocols().iter().map(move |it| (it.name(), variant)));
     pairs
-        .zip(0..)
+        .zip(seeds)
         .step_by(sized(step, 1))
         .map(|((protocol, (extra, capture)), seed)| {
             let most = 8;

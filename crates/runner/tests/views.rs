@@ -15,17 +15,18 @@ use peerglass_trace::{Capture, Filter, Row, RunHeader};
 use test_support::{is_long, sized};
 
 use crate::repeat::recorded;
-use crate::scenarios::{assert_same_findings, cases, small};
+use crate::scenarios::{SEEDS, assert_same_findings, cases, small};
 
 #[test]
 fn views_are_equal_for_every_protocol_under_faults() {
-    for (scenario, capture) in cases(1, 1) {
+    let seeds = test_support::seeds(SEEDS);
+    for (scenario, capture) in cases(seeds.clone(), 1, 1) {
         // The sample has each memory budget, and a protocol without checkpoints.
         let is_mesh = scenario
             .protocol
             .as_ref()
             .is_some_and(|it| it.name() == "mesh");
-        if is_long() || scenario.seed < 3 || is_mesh {
+        if is_long() || scenario.seed < seeds.start + 3 || is_mesh {
             compare(&scenario, capture, 3);
         }
     }
@@ -47,7 +48,9 @@ const WITHOUT_LOG: [&str; 5] = ["chord", "recursive", "cyclon", "mesh", "mix"];
 #[test]
 fn the_log_of_the_first_run_gives_the_topology_of_all_records() {
     // A scenario with `[watch]` has no log.
-    for (scenario, _) in cases(2, 1).filter(|(scenario, _)| scenario.watch.is_none()) {
+    for (scenario, _) in
+        cases(test_support::seeds(SEEDS), 2, 1).filter(|(scenario, _)| scenario.watch.is_none())
+    {
         let (_, log, _) = simulate(&scenario, Capture::Full);
         let log = log.map(|it| it.topology);
         let name = scenario.protocol.as_ref().map_or("files", |it| it.name());
@@ -92,7 +95,7 @@ fn graph(mut topology: Topology, time: Time) -> (String, Vec<Traffic>) {
 fn an_operation_has_the_same_text_from_a_checkpoint_as_from_all_records() {
     let mut shortened = 0;
     // A scenario with `[watch]` has no log, and so repeats its peer from the start.
-    for (scenario, capture) in cases(2, 1) {
+    for (scenario, capture) in cases(test_support::seeds(SEEDS), 2, 1) {
         let mut unwatched = scenario.clone();
         unwatched.watch = None;
         shortened += compare_walks(&unwatched, Capture::Full, sized(6, 20));
@@ -108,7 +111,7 @@ fn an_operation_has_the_same_text_from_a_checkpoint_as_from_all_records() {
 fn operations_of_a_larger_run_have_the_same_text_from_checkpoints() {
     let most = 8;
     let byzantine = true;
-    for seed in 0..sized(1, 10) {
+    for seed in test_support::seeds(0..sized(1, 10)) {
         let scenario = small("files", 40, "network.up = '1 Mbit/s'");
         let scenario = Drawing { most, byzantine }.draw(&scenario, seed);
         assert!(compare_walks(&scenario, Capture::Full, sized(20, 60)) > 0);

@@ -14,11 +14,11 @@ use peerglass_trace::topology::Topology;
 use peerglass_trace::{Anomalies, Capture, Filter, Kind, Row, Source};
 use serde_json::{Map, Value};
 
-use crate::scenarios::{cases, small};
+use crate::scenarios::{SEEDS, cases, small};
 
 #[test]
 fn a_window_of_any_protocol_equals_the_full_recording() {
-    for (scenario, capture) in cases(4, 7) {
+    for (scenario, capture) in cases(test_support::seeds(SEEDS), 4, 7) {
         let folder = tempfile::tempdir().unwrap();
         let record = |name: &str, window: &Window, threads| {
             let dir = folder.path().join(name);

@@ -5,7 +5,7 @@ use std::error::Error;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use peerglass_core::{
@@ -253,7 +253,7 @@ async fn take_part(
 
 const PROTOCOLS: &[&dyn AnyProtocol] = &[row::<Auctions>()];
 
-const PAGE: &str = include_str!("../../../docs/write-a-protocol.md");
+static PAGE: LazyLock<String> = LazyLock::new(|| test_support::page("docs/write-a-protocol.md"));
 
 /// Returns the page's code blocks in `language`.
 fn blocks(language: &str) -> impl Iterator<Item = &'static str> {

@@ -176,7 +176,9 @@ fn each_fault_reorders_messages_unless_links_are_fifo() {
 
 #[test]
 fn no_combination_of_faults_reorders_a_fifo_link() {
-    for (seed, chosen) in (0..3).flat_map(|seed| (0..1u64 << ALL.len()).map(move |it| (seed, it))) {
+    for (seed, chosen) in
+        test_support::seeds(0..3).flat_map(|seed| (0..1u64 << ALL.len()).map(move |it| (seed, it)))
+    {
         let kinds = ALL
             .into_iter()
             .enumerate()

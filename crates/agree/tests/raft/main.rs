@@ -141,7 +141,7 @@ fn a_full_log_of_an_earlier_term_is_committed_once_a_majority_is_back() {
 #[test]
 fn random_faults_violate_none_of_the_five_properties() {
     let mut longest = 0;
-    for seed in 0..SEEDS {
+    for seed in test_support::seeds(0..SEEDS) {
         let (mut sim, outcome) = run_with_faults::<Raft>(seed);
         assert_eq!(outcome, Ok(()), "seed {seed}");
         let leader = leader(&sim).unwrap();

@@ -177,7 +177,8 @@ fn with_check_quorum_a_candidate_is_ignored_while_the_leader_is_alive() {
 
 #[test]
 fn a_leader_ignores_candidates_and_steps_down_within_two_minimum_timeouts() {
-    for seed in 0..50 {
+    for seed in test_support::seeds(0..50) {
+        println!("seed {seed}");
         let mut server = Server::following(Raft::default().with_check_quorum(true), 4, seed);
         let term = server.time_out().term;
         let body = Body::Vote { granted: true };

@@ -63,7 +63,7 @@ fn no_message_makes_a_server_panic() {
         log: 10,
         ..Config::default()
     };
-    for seed in 0..2_000 {
+    for seed in test_support::seeds(0..2_000) {
         let mut raft = Raft::default();
         let mut rng = Rng::new(seed);
         for second in 0..30 {
@@ -87,7 +87,7 @@ fn no_message_makes_a_server_panic() {
                     _ => before.max(config.log),
                 };
                 raft.on_message(from, message, &mut cx);
-                assert!(raft.log().entries().len() <= most);
+                assert!(raft.log().entries().len() <= most, "seed {seed}");
             }
         }
     }

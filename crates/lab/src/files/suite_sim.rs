@@ -288,7 +288,7 @@ mod tests {
     #[test]
     fn every_case_comes_out_as_expected_under_several_seeds() {
         for case in CASES {
-            for seed in 1..=3 {
+            for seed in test_support::seeds(1..4) {
                 if let Err(error) = run(case, seed) {
                     panic!("{error}");
                 }

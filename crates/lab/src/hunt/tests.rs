@@ -18,7 +18,7 @@ fn a_seed_draws_the_same_sensible_plan_every_time() {
     let scenario = scenario("");
     let mut kinds = std::collections::BTreeSet::new();
     let mut most = 0;
-    for seed in 0..300 {
+    for seed in test_support::seeds(0..300) {
         let drawn = Drawing {
             most: 6,
             byzantine: false,
@@ -378,7 +378,7 @@ fn a_shrunk_case_is_saved_as_it_was_run() {
         most: 6,
         byzantine: true,
     };
-    let drawn = (0..40).map(|seed| drawing.draw(&scenario(""), seed));
+    let drawn = test_support::seeds(0..40).map(|seed| drawing.draw(&scenario(""), seed));
     let written = [
         "bad-day",
         "popular-files",

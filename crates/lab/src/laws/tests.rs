@@ -7,7 +7,7 @@ use peerglass_sim::laws::NoPanic;
 use peerglass_sim::{Frames, Network, Simulation, Start, Violation, Watch};
 use peerglass_stack::{Command, Config, Stack, Wire};
 use peerglass_trace::{Capture, Counting, Off};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use super::*;
 use crate::files::host::{Catalogue, LabHost};
@@ -48,7 +48,7 @@ fn broken(scenario: &Scenario, seed: u64, laws: &str) -> Option<Violation> {
 #[test]
 fn all_laws_hold_under_random_faults() {
     let scenario = scenario(&format!("[kademlia]\nk = 8\n{VALUES}"));
-    for seed in 0..40 {
+    for seed in seeds(0..40) {
         let drawn = Drawing {
             most: 8,
             byzantine: seed % 4 == 0,

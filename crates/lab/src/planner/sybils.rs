@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn an_attackers_id_shares_the_bits_it_was_made_to() {
-        let mut rng = Rng::new(1);
+        let seed = test_support::seeds(1..2).start;
+        let mut rng = Rng::new(seed);
         let target = random_key(&mut rng);
         for bits in [0, 1, 7, 8, 9, 20, 255, 256] {
             assert!(

@@ -240,7 +240,8 @@ mod tests {
     #[test]
     fn a_key_in_a_bucket_shares_exactly_its_prefix() {
         let (_, position) = table(1);
-        let mut rng = Rng::new(1);
+        let seed = test_support::seeds(1..2).start;
+        let mut rng = Rng::new(seed);
         for bucket in 0..64 {
             let key = position.random_key_in(bucket, &mut rng);
             assert_eq!(KNOWN.key(position.me).common_prefix(key), bucket);

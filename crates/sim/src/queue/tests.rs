@@ -118,7 +118,8 @@ proptest! {
 #[test]
 fn a_million_random_events_with_many_in_flight_keep_their_order() {
     let mut both = Both::new(5_000_000);
-    let mut rng = peerglass_core::Rng::new(7);
+    let seed = test_support::seeds(7..8).start;
+    let mut rng = peerglass_core::Rng::new(seed);
     for i in 0..10_000u64 {
         both.push(rng.below(80_000_000), (i % 100) as u32, 0);
     }
@@ -138,7 +139,8 @@ fn a_million_random_events_with_many_in_flight_keep_their_order() {
 #[test]
 fn many_events_at_one_instant_are_ordered_by_destination_source_and_counter() {
     let mut both = Both::new(1_000_000);
-    let mut rng = peerglass_core::Rng::new(3);
+    let seed = test_support::seeds(3..4).start;
+    let mut rng = peerglass_core::Rng::new(seed);
     for _ in 0..20_000 {
         both.push(7_000_000, rng.below(50) as u32, rng.below(50) as u32);
     }

@@ -288,7 +288,7 @@ fn cones_admit_what_the_log_of_sent_packets_says() {
         NatKind::RestrictedCone,
         NatKind::PortRestrictedCone,
     ] {
-        for seed in 0..50 {
+        for seed in test_support::seeds(0..50) {
             let mut rng = Rng::new(seed);
             let mut peer = nat(kind);
             let mut log = Vec::new();
@@ -310,7 +310,11 @@ fn cones_admit_what_the_log_of_sent_packets_says() {
                     } else {
                         Some(other)
                     });
-                    assert_eq!(peer.inbound(other, Source::PUBLIC, now), expected);
+                    assert_eq!(
+                        peer.inbound(other, Source::PUBLIC, now),
+                        expected,
+                        "seed {seed}"
+                    );
                 }
             }
         }

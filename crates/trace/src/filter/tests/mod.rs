@@ -561,11 +561,9 @@ fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
 
 #[test]
 fn the_documented_filters_and_errors_are_correct() {
-    let page = concat!(
-        include_str!("../../../../../docs/filters.md"),
-        include_str!("../../../../../docs/reference/filters.md")
-    );
-    let examples: Vec<&str> = blocks(page, "filter")
+    let page =
+        test_support::page("docs/filters.md") + &test_support::page("docs/reference/filters.md");
+    let examples: Vec<&str> = blocks(&page, "filter")
         .into_iter()
         .flat_map(str::lines)
         .filter(|line| !line.starts_with('#'))
@@ -574,7 +572,7 @@ fn the_documented_filters_and_errors_are_correct() {
     for text in examples {
         filter(text);
     }
-    let [refused, grammar] = blocks(page, "text")[..] else {
+    let [refused, grammar] = blocks(&page, "text")[..] else {
         panic!("there are a block of errors and a grammar")
     };
     errors::say(refused);
