@@ -1,0 +1,74 @@
+"""xtask/test_python.py lays out a checkout, here a tiny one with a stand-in for pytest."""
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+from programs import python
+
+pytestmark = pytest.mark.untraced
+
+SCRIPT = "xtask/test_python.py"
+# -S hides a wheel that is really installed.
+RUN = ["-S", SCRIPT]
+BUILT = [*RUN, "--extension", "library"]
+PACKAGE = Path("built/python-package/peerglass")
+NATIVE = "_native.pyd" if os.name == "nt" else "_native.abi3.so"
+FILES = {
+    SCRIPT: (Path(__file__).parents[2] / SCRIPT).read_text("utf-8"),
+    "Cargo.toml": "workspace.package.version = '2.0'",
+    "library": "built",
+    "pytest.py": "import sys, peerglass; print(peerglass.VALUE, *sys.argv[1:])",
+    "python/_peerglass_command.py": "",
+    "python/peerglass/__init__.py": "from .value import VALUE",
+    "python/peerglass/value.py": "VALUE = 1",
+    "python/peerglass/gone.py": "",
+    "python/peerglass/gone/module.py": "",
+    f"site/peerglass/{NATIVE}": "installed",
+    "site/peerglass-1.0.dist-info/METADATA": "Name: peerglass\nVersion: 1.0",
+}
+
+
+@pytest.fixture(autouse=True)
+def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CARGO_TARGET_DIR", "built")
+    for variable in ("PYTHONPATH", "PYTHONDONTWRITEBYTECODE", "PYTHONPYCACHEPREFIX"):
+        monkeypatch.delenv(variable, raising=False)
+    for name, text in FILES.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text, "utf-8")
+
+
+def test_an_edit_within_the_same_second_is_seen_and_nothing_else_is_copied() -> None:
+    os.utime(source := Path("python/peerglass/value.py"), (1e9, 1e9))
+    assert python(*BUILT, "-k", "a").stdout == "1 -k a\n"
+    [bytecode] = PACKAGE.glob("__pycache__/__init__.*")
+    kept = {it: it.stat().st_ctime_ns for it in (bytecode, PACKAGE / NATIVE)}
+    source.write_text("VALUE = 2")
+    os.utime(source, (1e9, 1e9 + 0.5))
+    assert python(*BUILT).stdout == "2\n"
+    assert kept == {it: it.stat().st_ctime_ns for it in kept}
+
+
+def test_what_is_gone_is_deleted() -> None:
+    python(*BUILT)
+    assert len(list(PACKAGE.glob("gone*"))) == 2
+    os.remove("python/peerglass/gone.py")
+    shutil.rmtree("python/peerglass/gone")
+    python(*BUILT)
+    assert not list(PACKAGE.glob("gone*"))
+
+
+def test_pytest_gets_the_viewer_and_decides_the_exit_code() -> None:
+    Path("pytest.py").write_text("import os; print(os.environ['PEERGLASS_VIEWER']); os.sys.exit(5)")
+    assert python(*BUILT, code=5).stdout == f"{Path('viewer').resolve()}\n"
+
+
+def test_the_default_extension_is_that_of_the_installed_wheel() -> None:
+    assert "pip install peerglass" in python(*RUN, code=1).stderr
+    assert "is 1.0, but the checkout is 2.0" in python(*RUN, PYTHONPATH="site").stderr
+    assert (PACKAGE / NATIVE).read_text() == "installed"
+    Path("Cargo.toml").write_text("workspace.package.version = '1.0'")
+    assert python(*RUN, PYTHONPATH="site").stderr == ""

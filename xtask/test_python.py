@@ -1,0 +1,96 @@
+"""Runs pytest on the checkout's Python package and viewer, without compiling Rust.
+
+    python xtask/test_python.py [--extension LIBRARY] PYTEST_ARGS...
+
+The package is laid out in target/python-package as a wheel would install it. Its extension module
+is LIBRARY, or else that of the peerglass wheel in this interpreter. pytest runs in the repository's
+root, so the paths in PYTEST_ARGS are relative to that.
+"""
+
+import argparse
+import importlib.metadata
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+import tomllib
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+LAYOUT = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "python-package"
+EXTENSION = Path("peerglass", "_native.pyd" if os.name == "nt" else "_native.abi3.so")
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument("--extension", type=Path, metavar="LIBRARY")
+    options, arguments = parser.parse_known_args()
+    try:
+        lay_out(options.extension or installed_extension())
+    except OSError as error:
+        sys.exit(f"error: cannot lay out {LAYOUT}: {error}")
+    os.environ.update(PYTHONPATH=str(LAYOUT), PEERGLASS_VIEWER=str(ROOT / "viewer"))
+    os.chdir(ROOT)
+    command = [sys.executable, "-m", "pytest", *arguments]
+    # With exec, signals reach pytest itself. Windows would lose the exit code.
+    return subprocess.call(command) if os.name == "nt" else os.execv(sys.executable, command)
+
+
+def installed_extension() -> Path:
+    """Returns the extension module of the installed wheel, without importing it."""
+    wheel = next(iter(importlib.metadata.distributions(name="peerglass")), None)
+    if wheel is None or not (library := Path(str(wheel.locate_file(EXTENSION)))).is_file():
+        sys.exit(
+            "error: this Python has no peerglass wheel to take the extension module from. Run "
+            f"`{sys.executable} -m pip install peerglass`, or build it with `cargo xtask test`."
+        )
+    manifest = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))
+    if wheel.version != (version := manifest["workspace"]["package"]["version"]):
+        print(
+            f"warning: the installed wheel is {wheel.version}, but the checkout is {version}. "
+            "Tests that depend on changes in Rust may fail.",
+            file=sys.stderr,
+        )
+    return library
+
+
+def lay_out(library: Path) -> None:
+    """Updates the layout in place, because another run may be using it."""
+    python = ROOT / "python"
+    files = [python / "_peerglass_command.py", *filter(Path.is_file, below(python / "peerglass"))]
+    sources = {file.relative_to(python): file for file in files} | {EXTENSION: library}
+    folders = {folder for name in sources for folder in name.parents}
+    for path in below(LAYOUT):
+        name = path.relative_to(LAYOUT)
+        if path.is_dir() and name not in folders:
+            shutil.rmtree(path, ignore_errors=True)
+        elif path.is_file() and name not in sources:
+            path.unlink(missing_ok=True)
+    for name, source in sources.items():
+        if not (copy := LAYOUT / name).exists() or stamp(copy) != stamp(source):
+            replace(copy, source)
+
+
+def below(folder: Path) -> list[Path]:
+    return [it for it in folder.rglob("*") if "__pycache__" not in it.parts]
+
+
+def stamp(file: Path) -> tuple[int, int, int]:
+    status = file.stat()
+    return status.st_size, status.st_mtime_ns, status.st_mode
+
+
+def replace(copy: Path, source: Path) -> None:
+    """Replaces a file atomically. A process that has the old one open or mapped keeps it."""
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    # Inside the layout, another run would delete the unfinished file.
+    with tempfile.TemporaryDirectory(dir=LAYOUT.parent) as scratch:
+        os.replace(shutil.copy2(source, scratch), copy)
+    # Python validates bytecode by size and whole seconds, so it can miss a quick edit.
+    for bytecode in copy.parent.glob(f"__pycache__/{copy.stem}.*.pyc"):
+        bytecode.unlink(missing_ok=True)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
