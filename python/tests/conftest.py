@@ -11,6 +11,7 @@ from pathlib import Path
 import peerglass
 import pytest
 from browser import CHROMIUM, Browser
+from generated import OnlyGenerated
 from peerglass.assignment import layout
 from player_page import Page
 from prerequisites import require
@@ -22,6 +23,15 @@ collect_ignore = [] if LONG else ["test_papers.py", "test_papers_overlays.py"]
 # A shell starts background jobs with SIGINT ignored. Python then raises no KeyboardInterrupt, and
 # neither do its child processes, so the tests of Ctrl-C would wait for ever.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--generated", action="store_true", help="run only tests that call `seeds`")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if config.getoption("generated"):
+        config.pluginmanager.register(OnlyGenerated(Path(__file__).parent))
 
 
 def pytest_sessionstart() -> None:

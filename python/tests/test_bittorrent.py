@@ -11,6 +11,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from peerglass.bittorrent import Neighbour
 from peerglass.swarm import File
 from sizes import sampled, sized
@@ -210,7 +211,8 @@ NETWORKS: dict[str, Any] = {"plain": {}, "jitter": {"jitter": 0.3}, "quic": {"tr
 )
 def test_all_downloads_finish_under_a_fault(fault: str, network: str) -> None:
     lab = torrent(pg.BitTorrent, 2 << 20, 6, network=NETWORKS[network], faults=[FAULTS[fault]])
-    assert [outcome(lab, seed)["whole"] for seed in sized([1], [1, 2])] == sized([6], [6, 6])
+    for seed in seeds(range(1, sized(2, 3))):
+        assert outcome(lab, seed)["whole"] == 6
 
 
 @pytest.mark.parametrize("behaviour", ["corrupt", "free-ride", "silent", None])

@@ -5,6 +5,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from peerglass.kademlia import Find, Found, Store
 from peerglass.swarm import Block, Have, Offer, Request, _Lost, _Sent
 
@@ -28,7 +29,7 @@ LAB = pg.Scenario(pg.Swarm, peers=8, duration=40, join={"within": 2}, workload=W
 DAMAGED = (None, True, -1, 1 << 70, 0.5, "a", b"a", [[]], (), ((), ()), (1, 1), {1: 1}, {None})
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", seeds(range(4)))
 @pytest.mark.parametrize("protocol", [pg.Kademlia, pg.Swarm])
 def test_a_run_goes_on(protocol: Any, seed: int) -> None:
     content = [FILM] if protocol is pg.Swarm else []

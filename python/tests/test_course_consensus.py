@@ -9,6 +9,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from demos import sent
+from generated import seeds
 from peerglass import course
 from peerglass.course.lessons import m25_ben_or, m27_raft
 from peerglass.history import FAILED
@@ -96,7 +97,7 @@ def test_with_a_fixed_coin_every_round_of_the_schedule_begins_alike() -> None:
 
 
 def test_with_a_fair_coin_the_schedule_ends_one_round_after_the_first_1() -> None:
-    for seed in range(1, 6):
+    for seed in seeds(range(1, 6)):
         run = m25_ben_or.scheduled(course.load("ben-or").scenario("adversary", seed=seed))
         flips = run.rows("kind == step && type == flip")
         *zeros, last = (row["fields"]["why"][-1] for row in flips)
@@ -121,7 +122,7 @@ def test_oral_messages_decide_as_the_recursion_of_the_paper(n: int, m: int, tota
 
     # With so many traitors the lieutenants disagree, which tests more than one common result.
     changes = {"peers": n, "m": m, "traitors": range(n - 1), "laws": [], "at_rest": []}
-    for seed in range(1, 4):
+    for seed in seeds(range(1, 4)):
         run = course.load("generals").scenario(**changes).simulate(seed, intercept=watch)
         assert sent(run) == {"Order": total}
         expected = om(m, (0,), set(range(1, n)))

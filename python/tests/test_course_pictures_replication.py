@@ -10,6 +10,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from frames import drawn
+from generated import seeds
 from peerglass import course, history
 from peerglass.course.consistency import Linearizable
 from peerglass.course.lessons import m17_consistency, m18_quorums, m24_isolation
@@ -104,7 +105,7 @@ def test_the_marks_of_a_demonstration_are_a_linearization(name: str, demo: str) 
     assert_linearization(*default(name, demo))
 
 
-@pytest.mark.parametrize("seed", range(1, 6))
+@pytest.mark.parametrize("seed", seeds(range(1, 6)))
 def test_the_marks_of_random_overlapping_requests_are_a_linearization(seed: int) -> None:
     run = m17_consistency.overwrites(Linearizable).scenario(seed=seed).simulate(seed)
     assert_linearization(run, m17_consistency.view(run))
@@ -190,7 +191,7 @@ def test_write_skew_opens_on_a_cycle_of_two_anti_dependencies() -> None:
     }
 
 
-@pytest.mark.parametrize("seed", range(1, 9))
+@pytest.mark.parametrize("seed", seeds(range(1, 9)))
 def test_a_cycle_is_highlighted_exactly_if_the_checker_finds_one(seed: int) -> None:
     run = m24_isolation.mixed(m24_isolation.write_skew).scenario(seed).simulate(seed)
     edges = rows(m24_isolation.view(run), "drawings", kind="graph_edge")

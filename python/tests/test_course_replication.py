@@ -10,6 +10,7 @@ from collections import Counter
 import peerglass as pg
 import pytest
 from demos import run_of, sent
+from generated import seeds
 from peerglass import course, history
 from peerglass.course.lessons import m22_anti_entropy, m24_isolation
 from peerglass.course.quorums import Voting
@@ -116,7 +117,8 @@ def test_a_chain_survives_the_crash_of_any_server() -> None:
 
 
 def test_the_counter_converges_to_the_sum_despite_loss_and_duplicates() -> None:
-    rng = random.Random(1)
+    [seed] = seeds(range(1, 2))
+    rng = random.Random(seed)
     amounts = [rng.randint(-9, 9) for _ in range(15)]
     asks = [pg.ask(rng.randrange(3), ("add", n), 0.1 + i / 50) for i, n in enumerate(amounts)]
     asks += [pg.ask(peer, "sync", 2) for peer in range(3)]
@@ -136,7 +138,8 @@ def nodes_compared(height: int, leaves: tuple[int, ...]) -> int:
 
 def test_merkle_trees_compare_only_the_children_of_differing_nodes() -> None:
     scenario = course.load("anti-entropy").scenario()
-    for leaves in [(), (700,), tuple(random.Random(1).sample(range(1024), 10))]:
+    [seed] = seeds(range(1, 2))
+    for leaves in [(), (700,), tuple(random.Random(seed).sample(range(1024), 10))]:
         measured = m22_anti_entropy.comparisons(scenario, 10, [list(leaves)])
         assert measured == nodes_compared(10, leaves)
     assert nodes_compared(10, (700,)) == 21

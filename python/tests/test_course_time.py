@@ -12,6 +12,7 @@ import networkx
 import peerglass as pg
 import pytest
 from demos import run_of, sent
+from generated import seeds
 from peerglass import course
 from sizes import sampled
 
@@ -91,7 +92,7 @@ def test_an_ordered_broadcast_holds_back_in_its_demonstration(demo: str) -> None
     assert run_of("broadcast", demo).count('kind == step && type == "hold back"')
 
 
-@pytest.mark.parametrize(("peers", "seed"), [(3, 1), (4, 2), (6, 3)])
+@pytest.mark.parametrize(("peers", "seed"), [*zip([3, 4, 6], seeds(range(1, 4)), strict=True)])
 def test_a_snapshot_records_exactly_the_transfers_that_cross_its_cut(peers: int, seed: int) -> None:
     run = run_of("snapshots", peers=peers, seed=seed)
     assert sent(run)["Marker"] == len(list(itertools.permutations(range(peers), 2)))

@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 import peerglass as pg
 import pytest
+from generated import seeds
 
 
 class Gambler(pg.Protocol):
@@ -87,9 +88,11 @@ def test_every_way_to_run_a_seed_draws_the_same(protocol: type[Gambler]) -> None
 
 @both
 def test_an_experiment_gives_the_same_on_threads(protocol: type[Gambler]) -> None:
-    lab = scenario(protocol, hops=500)
-    expected = [sum(drawn(lab.simulate(seed, capture="off"))) for seed in range(1, 5)]
-    experiment = pg.Experiment(lab, measures={"sum": lambda run: sum(drawn(run))}, runs=4)
+    lab, chosen = scenario(protocol, hops=500), seeds(range(1, 5))
+    expected = [sum(drawn(lab.simulate(seed, capture="off"))) for seed in chosen]
+    experiment = pg.Experiment(
+        lab, measures={"sum": lambda run: sum(drawn(run))}, runs=4, seed=chosen[0]
+    )
     state = random.getstate()
     with ThreadPoolExecutor(4) as threads:
         assert [row["sum"] for row in experiment.run(workers=threads).runs] == expected

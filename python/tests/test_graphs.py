@@ -8,6 +8,7 @@ import networkx as nx
 import numpy as np
 import peerglass as pg
 import pytest
+from generated import seeds
 
 pytestmark = pytest.mark.filterwarnings("error::UserWarning")
 
@@ -101,7 +102,7 @@ def test_directions_and_parallel_edges() -> None:
 def test_other_edges_keep_a_latency_that_varies_by_packet() -> None:
     network: Any = {"latency": {"kind": "uniform", "min": 1, "max": 2}, "spread": "per-packet"}
     lab = pg.Scenario(Flood, graph=[(0, 1, "5 ms"), (0, 2)], network=network)
-    times = [arrivals(lab.but(seed=seed), 0) for seed in range(3)]
+    times = [arrivals(lab.but(seed=seed), 0) for seed in seeds(range(3))]
     assert {round(it[1], 6) for it in times} == {0.005}
     assert len({it[2] for it in times}) == 3 and all(1 <= it[2] <= 2 for it in times)
 

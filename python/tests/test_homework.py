@@ -10,6 +10,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from homework import (
     DeadlockedMutex,
     General,
@@ -170,7 +171,7 @@ TOKENS = pg.Scenario(Lamport, peers=4, asks=[pg.ask(0, 6), pg.ask(1, 6)], laws=[
 
 
 def test_lamport_clocks_respect_causality_and_the_bug_does_not() -> None:
-    for seed in range(3):
+    for seed in seeds(range(3)):
         history = TOKENS.simulate(seed).history
         assert len(history) == 2 and all(call.result >= 12 for call in history)
     with pytest.raises(pg.LawBroken, match="before it was sent"):
@@ -213,10 +214,11 @@ def test_the_checker_claims_nothing_about_times() -> None:
 def test_oral_messages_tolerate_a_third(peers: int, m: int, messages: int) -> None:
     lab = generals(peers, at_rest=loyal_generals_agree, parameters={"m": m})
     lab = lab.but(group=[{"name": "bad", "count": m}], classes={"bad": Traitor})
-    runs = [lab.simulate(seed) for seed in range(6)]
+    runs = [lab.simulate(seed) for seed in seeds(range(6))]
     assert all(run.rested and run.count("kind == sent") == messages for run in runs)
     assert all(len(traitors(run)) == m for run in runs)
-    assert len({frozenset(traitors(run)) for run in runs}) > 1
+    # Six other seeds may all choose the same traitor.
+    assert len({frozenset(traitors(lab.simulate(seed))) for seed in range(6)}) > 1
     assert General.m == 1
 
 

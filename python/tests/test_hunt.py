@@ -10,6 +10,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from programs import python
 
 PUBLISHED = Path(__file__).with_name("published")
@@ -83,7 +84,7 @@ def bank(to: int = 1, **keys: Any) -> pg.Scenario:
 
 
 def test_a_counterexample_has_only_the_events_that_it_needs() -> None:
-    for seed in range(4):
+    for seed in seeds(range(4)):
         found = bank().hunt(runs=500, seed=seed)
         assert [it["surprise"] for it in found.path] == [None, None, None, "copied", None]
 
@@ -257,7 +258,7 @@ def test_shrinking_invents_no_fault() -> None:
 
     model = {"permanent_crashes": True}
     lab = pg.Scenario(Ping, peers=3, asks=[pg.ask(0, None)], at_rest=[all_or_none], model=model)
-    for seed in range(3):
+    for seed in seeds(range(3)):
         found = lab.hunt(runs=2000, seed=seed, kinds=["crash"])
         assert {event["surprise"] for event in found.path} == {None, "crash"}
 
@@ -268,7 +269,7 @@ def test_a_search_that_starts_over_for_the_clock_can_be_repeated() -> None:
             self.booked += 1 if not self.booked else cx.now >= 0
 
     lab = bank().but(protocol=Timed)
-    for seed in range(4):
+    for seed in seeds(range(4)):
         found = lab.hunt(runs=500, seed=seed)
         assert eval(f"lab.{found._answer['again']}").path == found.path != []
 

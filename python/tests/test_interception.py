@@ -8,6 +8,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from pingpong import Ping, PingPong, Pong
 
 LATENCY = {"latency": {"kind": "constant", "mean": "10 ms"}}
@@ -160,7 +161,8 @@ def test_verdicts_are_kept_so_that_a_random_interceptor_can_be_repeated() -> Non
         verdicts = [packet.drop, packet.duplicate, lambda: packet.replace(term=9), lambda: None]
         return rng.choice(verdicts)()
 
-    rng, times = random.Random(1), []
+    [seed] = seeds(range(1, 2))
+    rng, times = random.Random(seed), []
     sim = RAFT.start(intercept=fickle)
     sim.run_until("2 s")
     asked = len(times)

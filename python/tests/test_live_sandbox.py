@@ -12,6 +12,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from peerglass import course
 from peerglass._live_picture import Picture
 from peerglass.course._sandbox import ENDLESS
@@ -157,7 +158,7 @@ LAST = {"crdts": [(peer, "sync") for peer in range(3)], "anti-entropy": [(0, "sy
 
 @pytest.mark.parametrize(("module", "demo"), sampled(DEMOS, 1, per=lambda it: it[0]))
 def test_random_use_within_the_system_model_violates_nothing(module: str, demo: str) -> None:
-    for seed in range(1, 1 + sized(1, 6)):
+    for seed in seeds(range(1, 1 + sized(1, 6))):
         # With an end, the invariants of progress are checked too.
         user = User(module, demo, seed, has_end=seed % 3 > 0)
         user.act(sized(12, 30))

@@ -9,6 +9,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from peerglass import course
 from peerglass.live import Session
 
@@ -73,7 +74,8 @@ def assert_same_records(sim: pg.Simulation, other: pg.Simulation) -> None:
 def test_random_controls_add_up_to_the_replay_and_repeat_as_python(
     module: str, demo: str | None
 ) -> None:
-    client, rng = Client(Session.of_module(module, demo, seed=2)), random.Random(1)
+    [seed] = seeds(range(1, 2))
+    client, rng = Client(Session.of_module(module, demo, seed=seed + 1)), random.Random(seed)
     for _ in range(30):
         client.send("step", to=rng.choice(["events", "decisions"]))
         client.send("advance", by=0.002)

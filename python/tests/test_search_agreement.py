@@ -14,6 +14,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from sizes import sized
 
 STATES, PEERS, FUEL = 3, 3, 3
@@ -82,7 +83,7 @@ def check_briefly(options: dict[str, Any], lab: pg.Scenario) -> None:
 
 
 @pytest.mark.filterwarnings("ignore:.*a state cannot be copied")
-@pytest.mark.parametrize("seed", range(sized(8, 200)))
+@pytest.mark.parametrize("seed", seeds(range(sized(8, 200))))
 def test_what_one_search_reaches_the_others_reach_too(seed: int) -> None:
     lab, kind = generated(seed), KINDS[seed // 2 % len(KINDS)]
     options: dict[str, Any] = {"max_faults": 1, "kinds": [kind]}

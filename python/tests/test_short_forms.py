@@ -11,6 +11,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from peerglass._file_form import form_of
 from test_keys import PLACES, TAGGED, words
 
@@ -111,7 +112,8 @@ def test_every_time_may_be_a_number_of_seconds(path: tuple[Any, ...]) -> None:
 
 
 def test_python_and_the_engine_round_seconds_alike() -> None:
-    rng = random.Random(0)
+    [seed] = seeds(range(1))
+    rng = random.Random(seed)
     numbers = [0.1 + 0.2, 0.5e-9, 1.5e-9, 2.5e-9, 3e7 + 0.1, 30_000_001, -0.0]
     for number in numbers + [rng.random() * 10.0 ** rng.randint(-9, 6) for _ in range(20)]:
         keys = {"network": {"jitter": number}, "duration": "1 ms"}

@@ -7,6 +7,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from peerglass.swarm import Block, File, Have, Offer, Request
 from sizes import sampled, sized
 
@@ -51,9 +52,9 @@ GRID = itertools.product(RATES, [1, 40, 200], sized([1, 3], [1, 3, 12]))
 @pytest.mark.parametrize(("rate", "latency", "receivers"), sampled(GRID, 2, per=lambda it: it[0]))
 def test_it_takes_as_long_as_the_built_in_swarm(rate: int, latency: int, receivers: int) -> None:
     # Single runs of either differ by up to a fifth from seed to seed.
-    seeds = [11] if rate == 64 or receivers == 1 else [11, 12, 13]
+    fixed = [11] if rate == 64 or receivers == 1 else [11, 12, 13]
     built_in, python = (
-        statistics.mean(seconds(swarm(it, rate, latency, receivers), seed) for seed in seeds)
+        statistics.mean(seconds(swarm(it, rate, latency, receivers), seed) for seed in fixed)
         for it in ("files", pg.Swarm)
     )
     assert python > 16 * 2**23 / (1000 * rate)
@@ -79,7 +80,7 @@ def test_slow_peers_do_not_hold_up_the_others(link: Any) -> None:
     assert median(pg.throttle(5, 6, at=START + 4, **{link: "100 kbit/s"})) < 2 * median()
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", seeds(range(3)))
 def test_blocks_that_a_source_drops_are_requested_again(seed: int) -> None:
     fault = pg.byzantine(0, behaviour="drop", share=0.3, at=START + 1)
     seconds(swarm(pg.Swarm, 8_000, receivers=1, blocks=8, faults=[fault], duration=150), seed)

@@ -15,6 +15,7 @@ from urllib.parse import quote
 import peerglass as pg
 import pytest
 from browser import Browser
+from generated import seeds
 from pingpong import PingPong
 from player_page import HOSTILE, Page
 
@@ -59,7 +60,8 @@ def in_flight(replay: pg.Replay) -> dict[str, Any]:
 def test_the_frame_equals_the_librarys_at_and_between_records(
     page: Page, name: str, request: pytest.FixtureRequest
 ) -> None:
-    replay, rng = request.getfixturevalue(name), random.Random(1)
+    [seed] = seeds(range(1, 2))
+    replay, rng = request.getfixturevalue(name), random.Random(seed)
     cursors: list[tuple[float, int | None]] = [(replay.start, None), (replay.end, None)]
     for table in ["messages", "states", "notes", "timers", "faults", "operations", "progress"]:
         found = rows(replay, table)
@@ -371,7 +373,8 @@ def test_appended_rows_give_the_frames_of_the_whole_replay(page: Page, raft: pg.
             final.append({"table": name, "row": row})
             if name in ("states", "timers", "faults"):
                 opened.append({"table": name, "row": {**row, "end": None, "end_record": None}})
-    random.Random(1).shuffle(final)
+    [seed] = seeds(range(1, 2))
+    random.Random(seed).shuffle(final)
     lines = "".join(f"{json.dumps(line)}\n" for line in [{**empty, "end": raft.start}, *opened])
     page.open(raft)
     page.run(f"player.append({json.dumps(lines)})")

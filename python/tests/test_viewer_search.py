@@ -8,6 +8,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
 from player_page import Page
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
@@ -85,7 +86,8 @@ def recorded(run: pg.Run, query: str) -> list[int]:
 
 
 def test_filters_find_the_records_that_the_library_finds(page: Page, run: pg.Run) -> None:
-    rng, queries = random.Random(1), listed(CONDITIONS)
+    [seed] = seeds(range(1, 2))
+    rng, queries = random.Random(seed), listed(CONDITIONS)
     forms = ["{} && {} || {}", "{} or not {} and {}", "!({} || {}) && {}", "{}&&({}||!{})"]
     for _ in range(150):
         queries.append(rng.choice(forms).format(*rng.sample(queries[:100], 3)))

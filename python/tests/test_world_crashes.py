@@ -13,13 +13,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from generated import seeds
 from peerglass import _world_process, net
 from peerglass.world import World
 from programs import python
 from worlds import STARTS, dropped, forever, in_group
 
 
-@pytest.mark.parametrize("seed", [0, 1])
+@pytest.mark.parametrize("seed", seeds(range(2)))
 @pytest.mark.parametrize("start", STARTS)
 def test_a_crash_ends_all_work_of_its_peer_and_runs_no_clean_up(start: str, seed: int) -> None:
     log: list[str] = []
