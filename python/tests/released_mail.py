@@ -215,6 +215,42 @@ async def shared_bodies() -> None:
     assert north["news.prices"].body == south["news.prices"].body == b"\x01" * 3000
 
 
+def member(name: str) -> net.Net:
+    listen = "127.0.0.1:4933" if name == "hub" else ()
+    return net.open(f"{name}.db", group="family.key", transports=["websocket"], listen=listen)
+
+
+async def group() -> None:
+    """Release c7a35ef4: the members of a group, their addresses, and a former member."""
+    with pytest.raises(pg.PeerglassError, match="invitation"):
+        async with net.open("ann.db", transports=["websocket"]):
+            pass
+    async with member("hub") as hub, member("ben") as ben, member("ann") as ann:
+        assert [hub.key, ben.key, ann.key] == [KEYS[name] for name in ("hub", "ben", "ann")]
+        news = await ann.subscribe("news", durable="news")
+        got = [await anext(news) for _ in range(2)]
+        assert {it.text for it in got} == {"from ben", "from the hub"}, got
+        assert await hub.publish("news", "not for eve") == 1
+        assert re.search(r'reason="former_member"\S* 1$', await hub.metrics(), re.M)
+
+
+async def attempts() -> None:
+    """Release c7a35ef4: a dead letter, and jobs that were read or rejected."""
+    ids = {name: number for kind, name, number, _ in WORDS if kind == "message"}
+    async with member("hub") as hub, member("oven") as oven:
+        dead = await receive(hub)
+        assert (dead.topic, dead.text) == ("peerglass.dead", "poison"), dead
+        orders = await oven.subscribe("order.>", queue="bakers", durable="oven", prefetch=1)
+        got = {}
+        for _ in range(4):
+            job = await anext(orders)
+            got[job.text] = job
+            job.accept()
+        assert {name: got[name].id for name in ids} == ids, got
+        assert got["read"].again and got["rejected"].rejections == 1, got
+        assert [name for name in got if name not in ids] == ["urgent", "plain"], got
+
+
 if __name__ == "__main__":
     WORDS += [line.split("\t") for line in Path(sys.argv[2]).read_text().splitlines()]
     KEYS |= {name: key for kind, name, key, _ in WORDS if kind in ("card", "address")}

@@ -22,7 +22,7 @@ from prerequisites import require
 from programs import run_offline
 from sizes import LONG, sized
 
-COMMIT = "9b4473cb"
+COMMIT = "c7a35ef4"
 ROOT = Path(__file__).resolve().parents[2]
 OUTDATED: dict[str, dict[str, str]] = tomllib.loads(
     Path(__file__).with_name("last_release.toml").read_text(encoding="utf-8")

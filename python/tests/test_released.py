@@ -6,7 +6,7 @@ import asyncio
 import csv
 import functools
 import gzip
-import importlib
+import importlib.util
 import inspect
 import json
 import os
@@ -25,20 +25,26 @@ import peerglass as pg
 import pytest
 from assignments import warm
 from peerglass.assignment import _mutants
+from peerglass.world import World
 from prerequisites import require
 from programs import python, run_offline
-from sizes import LONG
+from sizes import LONG, sized
 
 ROOT = Path(__file__).resolve().parents[2]
-SECOND, THIRD, FOURTH, FIFTH = RELEASES = [
-    ROOT / "released" / commit for commit in ("5675c0d", "4be2d850", "9b733a4d", "9b4473cb")
+SECOND, THIRD, FOURTH, FIFTH, SIXTH = RELEASES = [
+    ROOT / "released" / commit
+    for commit in ("5675c0d", "4be2d850", "9b733a4d", "9b4473cb", "c7a35ef4")
 ]
 each_release = pytest.mark.parametrize("samples", RELEASES, ids=lambda samples: samples.name)
 
 
 def each_sample(pattern: str) -> pytest.MarkDecorator:
     found = sorted(path for samples in RELEASES for path in samples.glob(pattern))
-    return pytest.mark.parametrize("sample", found, ids=lambda path: "/".join(path.parts[-3:]))
+    return pytest.mark.parametrize("sample", found, ids=sample_id)
+
+
+def sample_id(path: Path) -> str:
+    return "/".join(path.parts[-3:])
 
 
 def unpack(samples: Path, name: str, folder: Path) -> Path:
@@ -47,6 +53,16 @@ def unpack(samples: Path, name: str, folder: Path) -> Path:
         archive.extraction_filter = getattr(tarfile, "tar_filter", None)
         archive.extractall(folder)
     return folder / name
+
+
+def load(file: Path, monkeypatch: pytest.MonkeyPatch) -> Any:
+    """Imports a module for one test, because several releases have one of the same name."""
+    spec = importlib.util.spec_from_file_location(file.stem, file)
+    assert spec and spec.loader
+    module = importlib.util.module_from_spec(spec)
+    monkeypatch.setitem(sys.modules, file.stem, module)
+    spec.loader.exec_module(module)
+    return module
 
 
 def find(name: str) -> Any:
@@ -101,7 +117,7 @@ def output_of(command: str) -> str:
 
 
 @pytest.mark.untraced
-@pytest.mark.parametrize(("samples", "commands"), [(THIRD, 7), (FOURTH, 8), (FIFTH, 9)])
+@pytest.mark.parametrize(("samples", "commands"), [(THIRD, 7), (FOURTH, 8), (FIFTH, 9), (SIXTH, 9)])
 def test_the_commands_in_python_have_their_flags_and_defaults(samples: Path, commands: int) -> None:
     text = (samples / "cli.txt").read_text().replace("= peerglass ", "= python -m peerglass ")
     sections = text.split("\n======== python -m ")
@@ -142,7 +158,7 @@ def test_drawings_and_captions_come_out_as_they_did(
 
 def test_stored_runs_have_all_their_records() -> None:
     runs = [run for samples in RELEASES for run in (samples / "runs").iterdir() if run.is_dir()]
-    assert len(runs) == 17 + 9 + 3 + 3
+    assert len(runs) == 17 + 9 + 3 + 3 + 2
     for run in runs:
         plain, packed = run.with_suffix(".jsonl"), run.with_suffix(".jsonl.gz")
         data = plain.read_bytes() if plain.exists() else gzip.decompress(packed.read_bytes())
@@ -162,14 +178,69 @@ def test_an_overlay_has_the_links_that_it_had(
     assert new == old and len(old) == 5
 
 
-@each_sample("found/*.json")
+@each_sample("runs/*.tables.json")
+@pytest.mark.filterwarnings("ignore:the scenario asked for no lookups")
+def test_stored_runs_have_their_downloads_lookups_and_transfers(sample: Path) -> None:
+    run = pg.open(sample.with_name(sample.name.removesuffix(".tables.json")))
+    for table, rows in json.loads(sample.read_text()).items():
+        for new, old in zip(getattr(run, table), rows, strict=True):
+            assert {column: new[column] for column in old} == old, table
+
+
+@pytest.mark.parametrize(
+    "sample",
+    sorted({*FIFTH.glob("found/*.json"), *SIXTH.glob("found/*")} - {*SIXTH.glob("found/world-*")}),
+    ids=sample_id,
+)
 def test_a_saved_counterexample_shows_its_bug_until_that_is_fixed(
     sample: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.syspath_prepend(FIFTH / "python")
-    lab = importlib.import_module("faulty").LABS[sample.stem]
+    labs = load(sample.parents[1] / "python/faulty.py", monkeypatch).LABS
+    lab = labs.get(sample.stem) or labs[sample.name]
     assert lab(False).recheck(sample).broken
     assert not lab(True).recheck(sample)
+
+
+@pytest.mark.untraced
+@pytest.mark.parametrize(("lab", "code"), [("faulty_courier", 4), ("fixed_courier", 0)])
+def test_the_command_rechecks_a_saved_counterexample(lab: str, code: int) -> None:
+    scenario = f"{SIXTH / 'python/faulty.py'}:{lab}"
+    python("-m", "peerglass", "recheck", scenario, SIXTH / "found/healing.json", code=code)
+
+
+@pytest.mark.parametrize("kind", ["crash", "partition"])
+def test_a_saved_failure_of_a_world_shows_its_bug_until_that_is_fixed(
+    kind: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    test = load(SIXTH / "python/shops.py", monkeypatch).TESTS[kind]
+    sample = SIXTH / f"found/world-{kind}.json"
+    found = World.recheck(test(False), sample)
+    [fault], [saved] = found.path, json.loads(sample.read_text())["faults"]
+    assert found.broken and (fault["kind"], list(fault["targets"])) == (kind, saved["targets"])
+    assert not World.recheck(test(True), sample, runs=sized(5, 200))
+
+
+def test_saved_edits_of_a_chapter_return_to_their_cells(monkeypatch: pytest.MonkeyPatch) -> None:
+    require(shutil.which("node"), "Node")
+    book = load(ROOT / "xtask/manual/book.py", monkeypatch)
+    chapter = book.with_exercises(SIXTH / "book/quorums.ipynb")
+    saved = (SIXTH / "book/saved.ipynb").read_text()
+    script = f"""{(ROOT / "playground/drafts.js").read_text("utf-8")}
+        {(ROOT / "playground/notebook.js").read_text("utf-8")}
+        const stored = {(SIXTH / "book/storage.json").read_text()};
+        const localStorage = {{ getItem: (key) => stored[key] ?? null }};
+        const location = new URL("http://localhost/book/quorums.html");
+        const draft = (name) => new Draft({{ name, files: [] }}, {{}}).load();
+        const notebook = new Notebook({json.dumps(chapter)});
+        const {{ edits, notes }} = notebook.workIn({json.dumps(saved)});
+        const fromStorage = notebook.with(draft("quorums"), draft("quorums/notes"));
+        console.log(JSON.stringify([fromStorage, notebook.with(edits, notes)]));"""
+    output = subprocess.check_output(["node", "--input-type=module"], input=script.encode())
+
+    def sources(notebook: str) -> list[str]:
+        return [cell["source"] for cell in json.loads(notebook)["cells"]]
+
+    assert [sources(it) for it in json.loads(output)] == [sources(saved)] * 2
 
 
 def test_a_stored_experiment_reports(tmp_path: Path) -> None:
@@ -222,6 +293,7 @@ def test_a_stored_node_keeps_the_types_of_its_state(
         *((THIRD, case, "2026-12-27") for case in ("shop", "bundles", "private_transports")),
         *((FOURTH, case, "2026-12-29") for case in ("subscriptions", "ledger", "anywhere")),
         *((FIFTH, case, "2026-12-31") for case in ("jobs", "shared_bodies")),
+        *((SIXTH, case, "2027-01-02") for case in ("group", "attempts")),
     ],
     ids=lambda value: getattr(value, "name", value),
 )
@@ -229,8 +301,9 @@ def test_stored_messages_arrive(samples: Path, case: str, day: str, tmp_path: Pa
     require(shutil.which("faketime"), "faketime")
     clock = ["env", "TZ=UTC", "NO_FAKE_STAT=1", "faketime", "-m", "--exclude-monotonic"]
     script = [sys.executable, Path(__file__).with_name("released_mail.py"), case]
-    command = [*clock, f"{day} 06:00:00", *script, samples / "words.txt"]
-    folder = unpack(samples, "anywhere" if case == "anywhere" else "mail", tmp_path)
+    archive, hour = ("group", "14") if samples == SIXTH else ("mail", "06")
+    command = [*clock, f"{day} {hour}:00:00", *script, samples / "words.txt"]
+    folder = unpack(samples, "anywhere" if case == "anywhere" else archive, tmp_path)
     run_offline(["env", "PEERGLASS_IPFS_BOOTSTRAP=", *command], folder)
 
 
@@ -287,13 +360,24 @@ def test_a_stored_class_gets_the_same_gradebook(tmp_path: Path) -> None:
     folder = shutil.copytree(FIFTH / "gradebook", tmp_path / "gradebook")
     arguments = [folder / "class", "--task", folder / "block-picker", "-o", tmp_path / "new.csv"]
     python("-m", "peerglass", "assignment", "gradebook", *arguments)
-
-    def cells(file: Path) -> list[list[tuple[str, object]]]:
-        rows = csv.DictReader(file.read_text(encoding="utf-8-sig").splitlines())
-        # The wording of a note may change.
-        return [[*(row | {"note": bool(row["note"])}).items()] for row in rows]
-
     assert cells(tmp_path / "new.csv") == cells(folder / "class.csv")
+
+
+@pytest.mark.untraced
+@pytest.mark.parametrize("system", sized(["canvas"], ["canvas", "moodle"]))
+def test_a_stored_download_and_roster_get_the_same_grades(system: str, tmp_path: Path) -> None:
+    folder = shutil.copytree(SIXTH / "gradebook", tmp_path / "gradebook")
+    arguments = [folder / f"{system}.zip", "--task", folder / "echo", "-o", tmp_path / "new.csv"]
+    roster = folder / f"{system}-roster.csv"
+    python("-m", "peerglass", "assignment", "gradebook", *arguments, "--roster", roster)
+    for end in (".csv", f"-{system}.csv"):
+        assert cells(tmp_path / f"new{end}") == cells(folder / f"{system}{end}")
+
+
+def cells(file: Path) -> list[list[tuple[str, object]]]:
+    rows = csv.DictReader(file.read_text(encoding="utf-8-sig").splitlines())
+    # The wording of a note may change.
+    return [[(key, bool(it) if key == "note" else it) for key, it in row.items()] for row in rows]
 
 
 @pytest.mark.untraced

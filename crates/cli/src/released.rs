@@ -6,12 +6,13 @@ use clap::{Arg, Command, CommandFactory, Parser};
 use crate::program::Cli;
 
 /// `--help` of the program and of every command, in each release.
-const HELPS: [&str; 5] = [
+const HELPS: [&str; 6] = [
     include_str!("../../../released/3337040/cli.txt"),
     include_str!("../../../released/5675c0d/cli.txt"),
     include_str!("../../../released/4be2d850/cli.txt"),
     include_str!("../../../released/9b733a4d/cli.txt"),
     include_str!("../../../released/9b4473cb/cli.txt"),
+    include_str!("../../../released/c7a35ef4/cli.txt"),
 ];
 
 /// Returns each command in a release's `help`: its name, its current definition and its old help.

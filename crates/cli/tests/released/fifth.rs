@@ -1,9 +1,7 @@
 //! The samples of release 9b4473cb. Those that need Python's package are in
 //! `python/tests/test_released.py`.
 
-use std::process::Command;
-
-use super::{Release, has_fields, lines_say_all, says_all};
+use super::{Release, has_fields, says_all};
 use crate::support::{Home, in_a_namespace};
 
 const RELEASE: Release = Release("9b4473cb");
@@ -12,11 +10,7 @@ const RELEASE: Release = Release("9b4473cb");
 fn stored_runs_give_the_same_numbers_and_records() {
     let home = Home::new();
     RELEASE.inspects_as_it_did(&home);
-    for (run, file) in RELEASE.ending("runs", ".jsonl.gz") {
-        let released = Command::new("gzip").arg("-dc").arg(file).output().unwrap();
-        let shown = RELEASE.of_runs(&home, "inspect", &[&run], &["--as", "jsonl"]);
-        lines_say_all(&shown.out, str::from_utf8(&released.stdout).unwrap(), &run);
-    }
+    RELEASE.has_its_compressed_records(&home);
 }
 
 #[test]

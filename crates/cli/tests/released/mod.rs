@@ -5,10 +5,12 @@ mod fifth;
 mod first;
 mod fourth;
 mod second;
+mod sixth;
 mod third;
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 
 use crate::support::{Ended, Home};
 use serde_json::Value;
@@ -70,6 +72,15 @@ impl Release {
             let run = if run == "real" { "real.jsonl" } else { &run };
             let shown = self.of_runs(home, "inspect", &[run], &["--as", "jsonl"]);
             lines_say_all(&shown.out, &fs::read_to_string(file).unwrap(), run);
+        }
+    }
+
+    /// Like `has_its_records`, for output that is stored with gzip.
+    fn has_its_compressed_records(&self, home: &Home) {
+        for (run, file) in self.ending("runs", ".jsonl.gz") {
+            let released = Command::new("gzip").arg("-dc").arg(file).output().unwrap();
+            let shown = self.of_runs(home, "inspect", &[&run], &["--as", "jsonl"]);
+            lines_say_all(&shown.out, str::from_utf8(&released.stdout).unwrap(), &run);
         }
     }
 

@@ -99,19 +99,24 @@ def same(one: str, other: str) -> None:
 
 def set_chat_clock(year: int, day: int = 26) -> None:
     """Starts chats on the morning of this `day` of December, because stored messages expire."""
+    people.PROGRAM = program_at(datetime(year, 12, day, 6, tzinfo=UTC))
+
+
+def program_at(moment: datetime) -> str:
+    """Returns a wrapper of the program whose clock shows `moment` now."""
     if not shutil.which("faketime"):
         print("needs faketime")
         sys.exit(77)
     ask = ["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"]
     library = subprocess.run(ask, capture_output=True, text=True, check=True).stdout.strip()
-    offset = datetime(year, 12, day, 6, tzinfo=UTC).timestamp() - time.time()
+    offset = moment.timestamp() - time.time()
     variables = f"FAKETIME={offset:+.0f} FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1"
     # Unlike the faketime command this leaves no process between the test and the program.
     line = f'exec env LD_PRELOAD={shlex.quote(library)} {variables} {shlex.quote(PROGRAM)} "$@"'
     wrapper = HOME / "peerglass"
     wrapper.write_text(f"#!/bin/sh\n{line}\n")
     wrapper.chmod(0o700)
-    people.PROGRAM = str(wrapper)
+    return str(wrapper)
 
 
 def main(*cases: Callable[[], None]) -> None:
