@@ -4,7 +4,7 @@
 //! system randomness and hash order, so a crate is strict unless it has its own, which only the
 //! tools and crates from rank 4 up may. Clippy cannot tell tests from other code, so this check
 //! searches the source outside tests for `std::fs`, `std::net`, `std::process` and `std::env`.
-//! Below rank 4, only `store` may use them.
+//! Below rank 4, only `store` and [`VIEWER`] may use them.
 
 use std::path::Path;
 
@@ -16,6 +16,9 @@ use crate::tools::{self, Failure};
 
 /// The modules of the standard library that access the operating system.
 const IO_MODULES: [&str; 4] = ["std::fs", "std::net", "std::process", "std::env"];
+
+/// It reads the player's files from disk in development. No record depends on them.
+const VIEWER: &str = "crates/trace/src/replay/viewer.rs";
 
 pub(crate) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
     let mut problems = Vec::new();
@@ -85,6 +88,7 @@ fn io_uses_in(folder: &Path) -> Result<Vec<String>, Failure> {
     for file in words::files()?
         .iter()
         .filter(|file| tools::root().join(file).starts_with(folder.join("src")) && is_source(file))
+        .filter(|file| *file != Path::new(VIEWER))
     {
         let text = words::read(file)?.unwrap_or_default();
         problems.extend(io_uses(&file.display().to_string(), &text));
@@ -106,6 +110,10 @@ fn io_uses(file: &str, text: &str) -> Vec<String> {
         .take_while(|(_, line)| line.trim() != "#[cfg(test)]")
         .filter(|(_, line)| !line.trim_start().starts_with("//"));
     code.filter_map(|(index, line)| {
+        let line = match line.trim().strip_prefix("use std::{") {
+            Some(group) => format!("std::{}", group.replace(", ", " std::")),
+            None => line.to_owned(),
+        };
         let module = IO_MODULES.iter().find(|module| line.contains(**module))?;
         Some(format!(
             "{file}:{}: {module} below rank {FIRST_IO_RANK}: take what is needed as an argument, \
@@ -141,6 +149,7 @@ mod tests {
 
     #[test]
     fn files_and_sockets_are_found_but_not_in_comments_or_tests() {
+        assert_eq!(io_uses("a.rs", "use std::{fmt, fs};").len(), 1);
         assert_eq!(
             io_uses(
                 "a.rs",

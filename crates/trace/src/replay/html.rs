@@ -9,66 +9,7 @@ use std::io::{self, Write};
 use peerglass_core::escape;
 
 use super::model::Replay;
-
-/// The text of a file in `viewer/`.
-macro_rules! viewer {
-    ($name:literal) => {
-        include_str!(concat!("../..", env!("EMBEDDED"), "viewer/", $name))
-    };
-}
-
-/// The player's modules. A class or constant comes before the top-level code that uses it.
-const MODULES: &[&str] = &[
-    viewer!("format.js"),
-    viewer!("dom.js"),
-    viewer!("palette.js"),
-    viewer!("geometry.js"),
-    viewer!("labels.js"),
-    viewer!("surface.js"),
-    viewer!("table.js"),
-    viewer!("drawings.js"),
-    viewer!("ring.js"),
-    viewer!("staging.js"),
-    viewer!("model.js"),
-    viewer!("stops.js"),
-    viewer!("view.js"),
-    viewer!("playback.js"),
-    viewer!("placement.js"),
-    viewer!("traffic.js"),
-    viewer!("cells.js"),
-    viewer!("peers.js"),
-    viewer!("plane.js"),
-    viewer!("overlay.js"),
-    viewer!("network.js"),
-    viewer!("axis.js"),
-    viewer!("spacetime.js"),
-    viewer!("layers.js"),
-    viewer!("graph.js"),
-    viewer!("plot.js"),
-    viewer!("lanes.js"),
-    viewer!("xor-tree.js"),
-    viewer!("swarm.js"),
-    viewer!("stage.js"),
-    viewer!("runbar.js"),
-    viewer!("state.js"),
-    viewer!("operation.js"),
-    viewer!("details.js"),
-    viewer!("lists.js"),
-    viewer!("side.js"),
-    viewer!("story.js"),
-    viewer!("legend.js"),
-    viewer!("slide.js"),
-    viewer!("records.js"),
-    viewer!("filter.js"),
-    viewer!("search.js"),
-    viewer!("controls.js"),
-    viewer!("fragment.js"),
-    viewer!("live-actions.js"),
-    viewer!("live.js"),
-    viewer!("player.js"),
-];
-
-const STYLE: &str = concat!(viewer!("style.css"), viewer!("live.css"),);
+use super::viewer;
 
 /// The Content Security Policy: allows inline script and style, and no external resource.
 const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; \
@@ -83,7 +24,7 @@ impl Replay {
     pub fn write_html(&self, out: &mut dyn Write) -> io::Result<()> {
         let title = escape::markup(&self.title);
         let document = escape_for_script(&self.to_json());
-        let player = player_source();
+        let player = join_modules()?;
         write!(
             out,
             r#"<!doctype html>
@@ -113,15 +54,26 @@ globalThis.player = Peerglass.mount(document.body, JSON.parse(replay), {{ fragme
 /// as a classic script or as part of a module.
 #[must_use]
 pub fn player_source() -> String {
-    let style = escape_for_script(&serde_json::Value::from(STYLE).to_string());
+    join_modules().unwrap_or_else(|why| format!("throw new Error({});\n", literal(why.to_string())))
+}
+
+/// Fails only if the player's files are read from disk.
+fn join_modules() -> io::Result<String> {
+    let style = literal(viewer::read(viewer::STYLES)?.concat());
+    let modules = viewer::read(viewer::MODULES)?;
     // In a block of strict code, two modules that declare the same name are a syntax error.
     let mut source = format!("(() => {{ \"use strict\"; {{\nconst STYLE = {style};\n");
-    let lines = MODULES.iter().flat_map(|module| module.lines());
+    let lines = modules.iter().flat_map(|module| module.lines());
     for line in lines.filter(|line| !line.starts_with("import ")) {
         source.push_str(line.strip_prefix("export ").unwrap_or(line));
         source.push('\n');
     }
-    source + "} })();\n"
+    Ok(source + "} })();\n")
+}
+
+/// Returns `text` as a JavaScript string.
+fn literal(text: String) -> String {
+    escape_for_script(&serde_json::Value::from(text).to_string())
 }
 
 /// Escapes the characters with which a string in `json` could end a script element or a line.

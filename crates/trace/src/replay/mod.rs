@@ -39,6 +39,7 @@ mod picture;
 mod presentation;
 mod staging;
 pub(crate) mod tables;
+mod viewer;
 
 pub use build::{Builder, ReplayError, Selection};
 #[doc(hidden)]
