@@ -15,9 +15,9 @@ use peerglass_record::Focus;
 use peerglass_trace::replay::{Selection, index};
 use peerglass_trace::topology::{Topology, is_index_block};
 use peerglass_trace::{Capture, Described, Record, Recorder, RunHeader, What};
-use test_support::sized;
+use test_support::{seeds, sized};
 
-use crate::scenarios::{cases, small};
+use crate::scenarios::{SEEDS, cases, small};
 
 const FILTERS: [&str; 6] = [
     "peer == 2",
@@ -30,7 +30,7 @@ const FILTERS: [&str; 6] = [
 
 #[test]
 fn every_protocol_reads_the_same_under_faults_and_at_every_capture() {
-    let cases = cases(4, 17);
+    let cases = cases(seeds(SEEDS), 4, 17);
     assert_read_the_same(cases.map(|(scenario, capture)| simulate(&scenario, capture, 3_000)));
 }
 
@@ -50,7 +50,7 @@ fn the_labs_read_the_same() {
 
 #[test]
 fn arbitrary_records_read_the_same() {
-    let seeds = (0..sized(3, 300)).inspect(|seed| println!("seed {seed}"));
+    let seeds = seeds(0..sized(3, 300)).inspect(|seed| println!("seed {seed}"));
     assert_read_the_same(seeds.map(|seed| arbitrary(seed, 1_200)));
 }
 
@@ -93,6 +93,8 @@ fn the_index_of_a_release_is_used_and_reads_the_same() {
         "9b4473cb/runs/driven",
         "9b4473cb/runs/overlay",
         "9b4473cb/runs/streams",
+        "c7a35ef4/runs/population",
+        "c7a35ef4/runs/resume",
     ] {
         let run = Run::open(&released.join(name)).unwrap();
         let indexed = run.with_index(|it| index::topology(it, Time::MAX, Topology::new()));
