@@ -1,13 +1,13 @@
-# Sets up Debian, and runs `.ci/run` or the long tests.
+# Sets up Debian, and runs one task of `cargo xtask`.
 name: Linux
 
 on:
   workflow_call:
     inputs:
-      long:
-        description: Run the long tests instead of `.ci/run`
-        type: boolean
-        default: false
+      task:
+        description: The arguments of `cargo xtask`
+        type: string
+        required: true
 
 permissions:
   contents: read
@@ -35,23 +35,5 @@ jobs:
           git config --global --add safe.directory "$PWD"
           apt-get update
           apt-get install --yes python3-dev python3-pip python3-venv
-          rustup component add clippy rustfmt
-      # Entries are immutable, so each run saves a new one and restores the latest, however stale.
-      - id: cache
-        uses: actions/cache/restore@v4
-        with:
-          path: /var/cache/peerglass-ci
-          key: ci-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: ci-
-      - if: inputs.long
-        run: checkout=$(.ci/checkout) && cd "$checkout" && cargo xtask test --long
-      - id: ci
-        if: ${{ !inputs.long }}
-        run: .ci/run
-        # The limit is on the step, so that the job can still save the cache.
-        timeout-minutes: 120
-      - if: always() && steps.ci.outcome != 'skipped'
-        uses: actions/cache/save@v4
-        with:
-          path: /var/cache/peerglass-ci
-          key: ${{ steps.cache.outputs.cache-primary-key }}
+          rustup component add clippy llvm-tools rustfmt
+      - run: cargo xtask ${{ inputs.task }}

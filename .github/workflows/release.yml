@@ -11,7 +11,7 @@ permissions:
 
 jobs:
   tests:
-    uses: ./.github/workflows/linux.yml
+    uses: ./.github/workflows/release-check.yml
 
   files:
     uses: ./.github/workflows/platforms.yml

@@ -16,10 +16,21 @@ from programs import examples
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs network namespaces")
 
 DOCS = Path(__file__).parents[2] / "docs"
-GUIDES = (
-    "credits flushing gateways groups messages offline priorities python python-protocols services "
-    "subscriptions testing transports"
-).split()
+GUIDES = [
+    "credits.md",
+    "flushing.md",
+    "gateways.md",
+    "groups.md",
+    "messages.md",
+    "offline.md",
+    "priorities.md",
+    "python.md",
+    "python-protocols.md",
+    "services.md",
+    "subscriptions.md",
+    "testing.md",
+    "transports.md",
+]
 _, BAKERY, CUSTOMER, _ = examples("messages.md")
 # The examples have a fixed port, so they get a network namespace with only loopback.
 ISOLATED = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && "$@"', "-"]
@@ -57,9 +68,9 @@ def run(folder: Path, code: str, *arguments: str) -> str:
 
 @pytest.mark.parametrize("guide", GUIDES)
 def test_the_opening_example_prints_what_the_guide_shows(guide: str, tmp_path: Path) -> None:
-    page = (DOCS / f"{guide}.md").read_text(encoding="utf-8")
+    page = (DOCS / guide).read_text(encoding="utf-8")
     shown = re.findall(r"```text\n(.*?)```", page, re.DOTALL)[0]
-    assert run(tmp_path, examples(f"{guide}.md")[0]) == shown
+    assert run(tmp_path, examples(guide)[0]) == shown
 
 
 def test_the_handlers_answer_and_bake(tmp_path: Path) -> None:

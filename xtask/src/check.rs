@@ -21,7 +21,7 @@ mod products;
 mod python;
 mod test_files;
 mod viewer;
-mod words;
+pub(crate) mod words;
 
 use std::process::Command;
 use std::time::Instant;
@@ -66,7 +66,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("notices", notices::check),
     ("packages", packages::check),
     ("products", |_| products::check()),
-    ("features", |_| features::check()),
+    ("features", features::check),
     ("tests", test_files::check),
     ("lengths", |_| lengths::check()),
     ("words", |_| words::check()),
@@ -84,7 +84,10 @@ const CHECKS: &[(&str, Check)] = &[
     ("docs", |_| docs()),
 ];
 
-/// Runs the checks named in `arguments`, or all.
+/// The checks that compile the workspace once more. They run by name, and in `release-check`.
+pub(crate) const SLOW: [&str; 3] = ["docs", "lab-only", "platforms"];
+
+/// Runs the checks named in `arguments`, or all that are not [`SLOW`].
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     if let Some(unknown) = arguments
         .iter()
@@ -100,9 +103,10 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         .manifest_path(tools::root().join("Cargo.toml"))
         .exec()
         .map_err(|why| format!("cargo metadata does not understand the workspace: {why}"))?;
-    let chosen = CHECKS
-        .iter()
-        .filter(|(name, _)| arguments.is_empty() || arguments.iter().any(|wanted| wanted == name));
+    let chosen = CHECKS.iter().filter(|(name, _)| match arguments {
+        [] => !SLOW.contains(name),
+        named => named.iter().any(|wanted| wanted == name),
+    });
     let failed: Vec<&str> = chosen
         .filter(|(name, check)| !report(name, || check(&metadata)))
         .map(|(name, _)| *name)

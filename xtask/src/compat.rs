@@ -2,12 +2,12 @@
 //!
 //! | step | checks |
 //! |---|---|
-//! | stored data | the samples in `released/` open (`crates/cli/tests/released`) |
 //! | [`programs`] | the Rust programs in `released/` compile unchanged |
 //! | [`breaks`] | no library breaks its API of the last release (cargo-semver-checks) |
 //! | [`closed`] | no new public type is frozen by accident |
 //!
-//! `cargo xtask test` covers the Python API and programs (`python/tests/test_released.py`).
+//! `cargo xtask test` covers stored data (`crates/cli/tests/released`), and the Python API and
+//! programs (`python/tests/test_released.py`).
 
 mod breaks;
 mod closed;
@@ -25,7 +25,7 @@ use serde::Deserialize;
 use crate::tools::{self, Failure};
 
 /// The commit of the last release.
-const RELEASED: &str = "9b4473cb";
+const RELEASED: &str = "c7a35ef4";
 /// The file of exceptions.
 const EXCEPTIONS: &str = "xtask/compat.toml";
 
@@ -50,9 +50,6 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         .map_err(|why| format!("{EXCEPTIONS}: {why}"))?;
     let mut problems = Vec::new();
 
-    crate::test::programs::set_up();
-    println!("== stored data");
-    problems.extend(open_stored_data().err());
     println!("== the public API since {RELEASED}");
     let libraries = rustdoc::libraries()?;
     let moves = moved::find(&libraries)?;
@@ -76,29 +73,6 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         "not compatible with {RELEASED} (CONTRIBUTING.md says how to extend a released API):\n  {}",
         problems.join("\n  ")
     ))
-}
-
-/// Runs the `released` module of each test program that has one.
-fn open_stored_data() -> Result<(), Failure> {
-    const PROGRAMS: [&str; 3] = ["cli", "store", "trace"];
-    let mut tests = tools::cargo(&["test", "--workspace"]);
-    for program in PROGRAMS {
-        tests.args(["--test", program]);
-    }
-    // A filter that matches nothing passes, so count the programs in which it matched.
-    let mut matched = 0;
-    let passed = tools::stream(tests.arg("released::"), |line| {
-        matched += usize::from(line.starts_with("running ") && line != "running 0 tests");
-    })?;
-    if !passed {
-        return Err("stored data of a release does not open: see the tests above".to_owned());
-    }
-    if matched < PROGRAMS.len() {
-        return Err(format!(
-            "one of the test programs {PROGRAMS:?} has no tests in a module `released`"
-        ));
-    }
-    Ok(())
 }
 
 /// Writes the root manifest of another workspace, with the profiles of this one.

@@ -13,6 +13,7 @@ mod fuzz;
 mod manual;
 mod notices;
 mod platforms;
+mod release_check;
 mod subcommands;
 mod test;
 mod tools;
@@ -24,16 +25,26 @@ The project's own tasks. Run them from anywhere inside the repository.
 
   cargo xtask check [NAME…]
       Everything that can be judged without running a test: layering, licences, lengths, words,
-      links and commands in Markdown, formats, ESLint, actionlint, clippy, rustdoc, and types on
-      Windows and macOS. All checks run, then the exit code says whether all were fine.
-      Names choose: `cargo xtask check layers words`.
-  cargo xtask test [--beds | --long] [--no-run] [--changed | NAME…]
+      links and commands in Markdown, formats, ruff, pyright, ESLint, actionlint and clippy.
+      Names choose: `cargo xtask check layers words`. Three slow checks run only by name: `docs`
+      (rustdoc), `lab-only`, and `platforms` (types on Windows and macOS).
+  cargo xtask test [--beds | --long] [--changed | NAME…] [-k TEXT] [--seed N] [--no-run]
       The tests that need only Rust, Python and Node. Ends with `N passed, N failed`.
       --beds     Instead, the tests with BlueZ, Tor, nginx, Kotlin, Kubo, Helia and the browser.
-      --long     The same tests, the slow ones at their full size, and those with the last release.
-      --no-run   Only installs and builds what the tests need.
-      --changed  Only the crates with uncommitted changes, and their direct dependants.
+      --long     Adds the slowest tests and those with the last release, and uses full sizes.
+      --changed  Only the tests that uncommitted changes can affect.
       NAME       Only a crate (`kad`), `python`, or a Python test file or notebook.
+      -k TEXT    Only the tests whose name contains TEXT.
+      --seed N   Repeats the seeds of a round of `explore`.
+      --no-run   Only installs and builds what the tests need.
+  cargo xtask test --python-coverage
+      The Python tests, which must run 95 % of the package's lines.
+  cargo xtask explore MINUTES [--long] [--changed | NAME…] [-k TEXT]
+      Runs the generated tests, property tests and fuzz targets on new seeds, and starts further
+      rounds for MINUTES. A failure prints its command, and becomes a test in xtask/seeds.txt.
+  cargo xtask release-check [PART…]
+      Everything that a release must pass, except what has passed on this source tree. Takes hours.
+      The parts are gate, rustdoc, types, beds, python-coverage, long, coverage, site, platforms.
   cargo xtask dist [--profile NAME] [TARGET…]
       Builds wheels, archives and checksums into target/release-files. `--help` names the targets.
   cargo xtask test --platforms [TARGET…] [-k WORDS]
@@ -56,11 +67,11 @@ The project's own tasks. Run them from anywhere inside the repository.
       last four need Linux, and all of those but `idle` need root, ip and cc; `links` also needs
       micromamba.
   cargo xtask compat
-      Whether the releases' stored data opens, no library breaks its released API, and new public
-      types can grow. Takes minutes; installs cargo-semver-checks below the target folder.
+      Whether the releases' Rust programs compile, no library breaks its released API, and new
+      public types can grow. Takes minutes; installs cargo-semver-checks below the target folder.
 
 A first change usually goes: edit, `cargo xtask test --changed`, `cargo xtask check`, commit.
-CI runs check, compat, test and test --beds. The rules behind the checks are in CONTRIBUTING.md.
+CI's gate runs test, check and compat. The rules behind the checks are in CONTRIBUTING.md.
 ";
 
 fn main() -> ExitCode {
@@ -71,6 +82,8 @@ fn main() -> ExitCode {
         _ if std::env::var_os(compat::rustdoc::AS_WRAPPER).is_some() => compat::rustdoc::wrap(),
         Some("check") => check::run(&rest),
         Some("test") => test::run(&rest),
+        Some("explore") => test::explore::run(&rest),
+        Some("release-check") => release_check::run(&rest),
         Some("dist") => platforms::dist(&rest),
         Some("notices") => notices::run(&rest),
         Some("site") => platforms::site(&rest),

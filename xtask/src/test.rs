@@ -1,59 +1,67 @@
 //! `cargo xtask test`: installs what the selected tests need, and runs them.
 //!
-//! Every phase runs even if an earlier one fails. The output ends with the time of each phase, the
-//! output of failed Rust tests, all failures, and the line `N passed, N failed`, followed by
-//! `, N skipped` if this machine lacks a prerequisite. In CI (`CI=true`), that is a failure.
+//! Every phase runs even if an earlier one fails. The output ends with the costliest tests, the
+//! time of each phase, the failures, and the line `N passed, N failed`, followed by `, N skipped`
+//! if this machine lacks a prerequisite. In CI (`CI=true`), that is a failure.
 
+mod changes;
 mod debian;
 mod determinism;
+pub(crate) mod explore;
+mod members;
 pub(crate) mod programs;
 mod python;
 pub(crate) mod readers;
+mod regressions;
+mod report;
 mod selection;
+mod sources;
 mod tally;
 mod wasm;
-mod workspace;
-
-use std::time::{Duration, Instant};
+pub(crate) mod workspace;
 
 use crate::tools::Failure;
 use crate::{platforms, subcommands};
+use report::Report;
 use selection::{Scope, Selection, Tier};
-use tally::{Tally, excerpt};
+use tally::Tally;
 
 /// Runs the tests that `arguments` select.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     if arguments.iter().any(|it| it == "--platforms") {
         return journeys(arguments);
     }
-    let Selection {
-        tier,
-        crates,
-        python,
-        only_builds,
-    } = Selection::parse(arguments)?;
-    let mut report = Report::default();
-    report.phase("install and build", || prepare(tier, &crates, &python));
-    if report.total.failed > 0 {
-        return report.finish();
-    }
-    if only_builds {
+    let selection = Selection::parse(arguments)?;
+    if selection.is_empty() {
+        println!("no test of this tier reads the changed files: run `cargo xtask check`");
         return Ok(());
     }
-    if !crates.is_empty() {
-        report.phase("Rust tests", || workspace::tests(tier, &crates));
+    let mut report = Report::default();
+    report.phase("install and build", || prepare(&selection));
+    if report.has_failed() {
+        return report.finish();
     }
-    if tier == Tier::Default && !crates.is_empty() {
-        report.phase("Rust examples", || workspace::examples(tier, &crates));
+    if selection.only_builds {
+        return Ok(());
     }
-    if tier == Tier::Default && crates == Scope::All {
+    if selection.has_rust() {
+        report.phase("Rust tests", || workspace::tests(&selection));
+    }
+    let is_default = selection.tier == Tier::Default && selection.is_unfiltered();
+    if is_default && !selection.crates.is_empty() {
+        report.phase("Rust examples", || workspace::examples(&selection));
+    }
+    if is_default && selection.crates == Scope::All {
         report.phase("the same seed in two processes", || {
             determinism::check().map(|()| Tally::single(None))
         });
         report.phase("WebAssembly", || wasm::check().map(Tally::single));
     }
-    if !python.is_empty() {
-        report.phase("Python tests", || python::check(tier, &python));
+    if !selection.python.is_empty() {
+        report.phase("Python tests", || python::tests(&selection));
+    }
+    if selection.is_unfiltered() {
+        report.phase("seeds that once failed", || regressions::run(&selection));
     }
     report.finish()
 }
@@ -68,56 +76,31 @@ fn journeys(arguments: &[String]) -> Result<(), Failure> {
 }
 
 /// Installs and builds in parallel, because installers mostly wait for the network.
-fn prepare(tier: Tier, crates: &Scope, python: &Scope) -> Result<Tally, Failure> {
+fn prepare(selection: &Selection) -> Result<Tally, Failure> {
     std::thread::scope(|scope| {
         scope.spawn(|| {
             programs::set_up();
             readers::set_up();
-            if !crates.is_empty() {
+            if selection.has_rust() {
                 // The phase that runs it reports a failure.
                 subcommands::NEXTEST.command().ok();
             }
-            if tier != Tier::Default {
+            if selection.tier != Tier::Default {
                 readers::set_up_beds();
             }
         });
-        workspace::build(tier, crates, python)
+        workspace::build(selection)
     })
 }
 
-#[derive(Default)]
-struct Report {
-    total: Tally,
-    times: Vec<(&'static str, Duration)>,
-}
-
-impl Report {
-    fn phase(&mut self, name: &'static str, run: impl FnOnce() -> Result<Tally, Failure>) {
-        println!("== {name}");
-        let start = Instant::now();
-        match run() {
-            Ok(tally) => self.total.add(tally),
-            Err(why) => self.total.fail(format!("{name}: {why}")),
-        }
-        self.times.push((name, start.elapsed()));
+/// Runs the selected tests of both languages, once they are prepared.
+fn run_tests(selection: &Selection) -> Result<Tally, Failure> {
+    let mut tally = Tally::default();
+    if selection.has_rust() {
+        tally.add(workspace::tests(selection)?);
     }
-
-    fn finish(self) -> Result<(), Failure> {
-        println!();
-        for (name, time) in self.times {
-            println!("{:>6} s  {name}", time.as_secs());
-        }
-        for (heading, lines) in &self.total.outputs {
-            println!("\n{heading}\n{}", excerpt(lines));
-        }
-        for failure in &self.total.failures {
-            println!("failed: {failure}");
-        }
-        println!("{}", self.total);
-        match self.total.failed {
-            0 if self.total == Tally::default() => Err("this tier has no such tests".to_owned()),
-            0 => Ok(()),
-            _ => Err("not every test passed".to_owned()),
-        }
+    if !selection.python.is_empty() {
+        tally.add(python::tests(selection)?);
     }
+    Ok(tally)
 }

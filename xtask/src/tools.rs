@@ -2,7 +2,7 @@
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 
 /// The error of a task or a check: a sentence with the remedy.
 pub(crate) type Failure = String;
@@ -61,6 +61,11 @@ pub(crate) fn at_root(program: &Path, arguments: &[&str]) -> Command {
     command
         .env_remove("CARGO_MANIFEST_DIR")
         .env_remove("CARGO_MANIFEST_PATH");
+    if in_ci() && std::env::var_os("CARGO_INCREMENTAL").is_none() {
+        // CI builds once, which these settings make quickest.
+        command.env("CARGO_INCREMENTAL", "0");
+        command.env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "1");
+    }
     command
 }
 
@@ -112,10 +117,15 @@ pub(crate) fn quiet(command: &mut Command) -> Result<String, Failure> {
 
 /// Runs `command`, and passes each line of its output and errors to the terminal and to `on_line`.
 /// Returns whether it succeeded.
-pub(crate) fn stream(
+pub(crate) fn stream(command: &mut Command, on_line: impl FnMut(&str)) -> Result<bool, Failure> {
+    stream_status(command, on_line).map(|it| it.success())
+}
+
+/// Like [`stream`], but returns the exit status.
+pub(crate) fn stream_status(
     command: &mut Command,
     mut on_line: impl FnMut(&str),
-) -> Result<bool, Failure> {
+) -> Result<ExitStatus, Failure> {
     let started = std::io::pipe().and_then(|(reader, writer)| {
         command.stdout(writer.try_clone()?).stderr(writer);
         Ok((command.spawn()?, reader))
@@ -129,10 +139,9 @@ pub(crate) fn stream(
         println!("{line}");
         on_line(line.trim_end());
     }
-    Ok(child
+    child
         .wait()
-        .map_err(|why| format!("waiting for `{}`: {why}", shown(command)))?
-        .success())
+        .map_err(|why| format!("waiting for `{}`: {why}", shown(command)))
 }
 
 /// Formats a command as a user would type it.
@@ -152,6 +161,12 @@ fn cannot_start(command: &Command, why: &std::io::Error) -> Failure {
         "cannot start `{}`: {why}. Is it installed and on the PATH?",
         shown(command)
     )
+}
+
+/// Returns how many tests run at once. Many wait for sockets and disks, so one for each core would
+/// leave it idle.
+pub(crate) fn parallel_tests() -> usize {
+    2 * std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// Returns whether xtask runs in CI, where nothing that is required may be skipped.

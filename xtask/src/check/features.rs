@@ -1,14 +1,17 @@
-//! `cargo run` and the tests compile every package that they share with the same features.
+//! `cargo run`, the tests of one crate and all tests compile each package with the same features.
 //!
 //! Otherwise the tests would compile that package again, and all above it. `crates/workspace-hack`
-//! enables the features that `cargo run` would lack.
+//! enables the features that a smaller selection would lack.
 
 use std::collections::BTreeSet;
 
+use cargo_metadata::Metadata;
+
 use super::Verdict;
+use crate::test::workspace::SAME_FEATURES;
 use crate::tools::{self, Failure};
 
-pub(super) fn check() -> Result<Verdict, Failure> {
+pub(super) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
     let tree = |selection: &[&str]| {
         let mut tree = tools::cargo(&["tree", "--prefix=none", "--format={p} [{f}]"]);
         tools::quiet(
@@ -16,20 +19,30 @@ pub(super) fn check() -> Result<Verdict, Failure> {
                 .args(selection),
         )
     };
+    let tests = tree(&["--workspace"])?;
+    let mut problems = judge("cargo run", &tree(&["--edges=no-dev"])?, &tests);
+    for package in metadata.workspace_packages() {
+        let name = package.name.as_str();
+        let alone = tree(&[&["--package", name][..], &SAME_FEATURES].concat())?;
+        // Only the extension has other features of the program, and it is not built here.
+        let alone = alone.lines().filter(|it| !it.starts_with("peerglass v"));
+        let alone = Vec::from_iter(alone).join("\n");
+        problems.extend(judge(&format!("cargo xtask test {name}"), &alone, &tests));
+    }
     Ok(Verdict::new(
-        "the tests reuse the build of `cargo run`".to_owned(),
-        judge(&tree(&["--edges=no-dev"])?, &tree(&["--workspace"])?),
+        "`cargo run`, all tests and the tests of each crate share one build".to_owned(),
+        problems,
     ))
 }
 
-fn judge(program: &str, tests: &str) -> Vec<String> {
+fn judge(command: &str, program: &str, tests: &str) -> Vec<String> {
     let program = builds(program);
     let tests = builds(tests);
     let problem = |(package, features): &(&str, &str)| {
         let others = tests.iter().filter(|(other, _)| other == package);
         let others: Vec<&str> = others.map(|(_, features)| *features).collect();
         format!(
-            "{package} has the features [{features}] in `cargo run`, but [{}] in the tests: \
+            "{package} has the features [{features}] in `{command}`, but [{}] in the tests: \
              enable the others in crates/workspace-hack/Cargo.toml",
             others.join("] or [")
         )
@@ -53,8 +66,12 @@ mod tests {
     fn only_a_shared_package_with_other_features_is_refused() {
         let program = "tokio v1.0.0 [rt]\nsyn v2.0.0 []\n\ntokio v1.0.0 [rt] (*)";
         let same = "tokio v1.0.0 [rt]\nsyn v2.0.0 []\nsyn v2.0.0 [full]\ninsta v1.0.0 []";
-        assert_eq!(judge(program, same), [""; 0]);
-        let problems = judge(program, &same.replace("[rt]", "[rt,test-util]"));
+        assert_eq!(judge("cargo run", program, same), [""; 0]);
+        let problems = judge(
+            "cargo run",
+            program,
+            &same.replace("[rt]", "[rt,test-util]"),
+        );
         assert_eq!(problems.len(), 1);
         assert!(problems[0].contains("[rt] in `cargo run`, but [rt,test-util] in the tests"));
     }

@@ -36,7 +36,11 @@ pub(super) fn libraries() -> Result<Vec<Library>, Failure> {
     let compiler = compiler.split_whitespace().nth(1).unwrap_or_default();
     let released = folder().join(format!("api-{RELEASED}-{compiler}"));
     if !released.is_dir() {
-        document(&check_out()?, &released)?;
+        let sources = check_out()?;
+        // With today's versions, the dependencies are already compiled.
+        fs::copy(tools::root().join("Cargo.lock"), sources.join("Cargo.lock"))
+            .map_err(|why| format!("cannot copy Cargo.lock to {}: {why}", sources.display()))?;
+        document(&sources, &released)?;
     }
     let current = folder().join("api");
     document(&tools::root(), &current)?;

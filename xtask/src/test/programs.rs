@@ -28,12 +28,15 @@ const PROGRAMS: [(&str, &str, &str); 14] = [
 
 /// Installs the missing programs in CI. If that fails, the tests that need them report it.
 pub(crate) fn set_up() {
+    if !tools::in_ci() {
+        return;
+    }
     let missing: Vec<&str> = PROGRAMS
         .iter()
         .filter(|(program, version, _)| !is_there(program, version))
         .map(|(.., package)| *package)
         .collect();
-    if missing.is_empty() || !tools::in_ci() {
+    if missing.is_empty() {
         return;
     }
     println!("== programs of others: {}", missing.join(", "));

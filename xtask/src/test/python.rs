@@ -1,16 +1,20 @@
-//! Lays the Python package out as a wheel would, and runs its tests, doctests and
-//! notebooks. The report is `pytest_results.json` in the repository's root.
+//! The Python package's tests, doctests and notebooks, with the extension that cargo has built.
+//!
+//! `xtask/test_python.py` lays the package out as a wheel would. The report of a whole run is
+//! `pytest_results.json` in the repository's root.
 
-use std::path::{Path, PathBuf};
+use std::env::consts::{DLL_PREFIX, DLL_SUFFIX};
 use std::process::Command;
 
+use super::selection::{Scope, Selection, Tier};
+use super::tally::Tally;
 use crate::tools::{self, Failure};
 
-use super::selection::{Scope, Tier};
-use super::tally::Tally;
+/// pytest's exit code if no test is selected.
+const NO_TESTS: i32 = 5;
 
-/// Runs the tests of a tier, or all tests in the named files.
-pub(super) fn check(tier: Tier, files: &Scope) -> Result<Tally, Failure> {
+/// Runs the selected tests. Named files include their tests in the browser.
+pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
     if !tools::python().exists() {
         let why = "Python's packages could not be installed".to_owned();
         return match tools::in_ci() {
@@ -18,54 +22,41 @@ pub(super) fn check(tier: Tier, files: &Scope) -> Result<Tally, Failure> {
             false => Ok(Tally::single(Some(why))),
         };
     }
-    Tally::of(&mut pytest(tier, files, &lay_out()?), Tally::read_pytest)
+    let is_whole = selection.python == Scope::All && selection.is_unfiltered();
+    let passing: &[i32] = if is_whole { &[0] } else { &[0, NO_TESTS] };
+    Tally::with_exit_codes(&mut pytest(selection), passing, Tally::read_pytest)
 }
 
-/// Puts the extension beside the package's own files, as a wheel would.
-fn lay_out() -> Result<PathBuf, Failure> {
-    let built = tools::debug_dir();
-    let folder = tools::target_dir().join("python-package");
-    let package = folder.join("peerglass");
-    let blame = |why: std::io::Error| format!("cannot lay out {}: {why}", package.display());
-    if package.exists() {
-        std::fs::remove_dir_all(&package).map_err(blame)?;
-    }
-    tools::copy_folder(&tools::root().join("python/peerglass"), &package).map_err(blame)?;
-    let launcher = "_peerglass_command.py";
-    let source = tools::root().join("python").join(launcher);
-    std::fs::copy(source, folder.join(launcher)).map_err(blame)?;
-    let (library, module) = if cfg!(windows) {
-        ("_native.dll", "_native.pyd")
-    } else if cfg!(target_os = "macos") {
-        ("lib_native.dylib", "_native.abi3.so")
-    } else {
-        ("lib_native.so", "_native.abi3.so")
-    };
-    std::fs::copy(built.join(library), package.join(module)).map_err(blame)?;
-    Ok(folder)
-}
-
-fn pytest(tier: Tier, files: &Scope, package: &Path) -> Command {
-    let mut command = Command::new(tools::python());
+fn pytest(selection: &Selection) -> Command {
+    let mut command = tools::at_root(&tools::python(), &["xtask/test_python.py", "--extension"]);
     command
-        .args(["-m", "pytest", "--quiet", "--color=no", "-rf"])
-        .args(["--numprocesses=auto", "--dist=worksteal"])
-        .args(["--durations=0", "--durations-min=1"])
+        .arg(tools::debug_dir().join(format!("{DLL_PREFIX}_native{DLL_SUFFIX}")))
+        .args(["--quiet", "--color=no", "-rfE"])
         .args(["--nbmake", "--nbmake-timeout=120"])
-        .env("PYTHONPATH", package)
-        .current_dir(tools::root());
-    if tier == Tier::Long {
-        command.env("PEERGLASS_LONG", "1");
+        .args(["-m", marks(selection)])
+        .envs(selection.environment());
+    if let Some(keyword) = &selection.keyword {
+        command.args(["-k", keyword]);
+    } else if !matches!(&selection.python, Scope::Only(files) if files.len() == 1) {
+        // Workers take seconds to start, which a few tests do not regain.
+        command.arg(format!("--numprocesses={}", tools::parallel_tests()));
+        command.arg("--dist=worksteal");
     }
-    // Traced tests take almost twice as long.
-    if tools::in_ci() && (files, tier) == (&Scope::All, Tier::Default) {
+    if selection.is_exploring {
+        command.arg("--generated");
+    } else {
+        command.args(["--durations=0", "--durations-min=1"]);
+    }
+    if selection.measures_coverage {
         command.args(["--cov", "--cov-report=term", "--cov-fail-under=95"]);
     }
-    match (files, tier) {
-        (Scope::Only(files), _) => command.args(files),
-        (Scope::All, Tier::Beds) => command.args(["-m", "bed"]),
-        (Scope::All, _) => command
-            .args(["-m", "not bed"])
+    let package = tools::target_dir().join("python-package");
+    match &selection.python {
+        Scope::Only(files) => command.args(files),
+        Scope::All if selection.tier == Tier::Beds || selection.is_exploring => {
+            command.arg("python/tests")
+        }
+        Scope::All => command
             .args(["--json-report", "--json-report-file=pytest_results.json"])
             .args(["--doctest-modules", "--ignore-glob=*_native*"])
             // The tests of assignments are for students' solutions.
@@ -77,4 +68,15 @@ fn pytest(tier: Tier, files: &Scope, package: &Path) -> Command {
             .arg(package),
     };
     command
+}
+
+fn marks(selection: &Selection) -> &'static str {
+    let has_long = selection.tier == Tier::Long || selection.measures_coverage;
+    match selection.python {
+        Scope::All if selection.tier == Tier::Beds => "bed",
+        Scope::All if has_long => "not bed",
+        Scope::All => "not bed and not long",
+        Scope::Only(_) if has_long => "",
+        Scope::Only(_) => "not long",
+    }
 }

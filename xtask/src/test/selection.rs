@@ -1,18 +1,14 @@
-//! The selection of tests by the arguments of `cargo xtask test`.
+//! The selection of tests by the arguments of `cargo xtask test` and `cargo xtask explore`.
 
-use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::collections::{BTreeMap, BTreeSet};
 
-use cargo_metadata::{MetadataCommand, Package};
-
+use super::changes;
+use super::members::{EXTENSION, Member, members};
 use crate::tools::{self, Failure};
 
-/// The crate whose tests are those of the Python package.
-const EXTENSION: &str = "peerglass-py";
-
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) enum Tier {
+    #[default]
     Default,
     Beds,
     Long,
@@ -25,34 +21,30 @@ pub(super) enum Scope {
     Only(BTreeSet<String>),
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Default, PartialEq)]
 pub(super) struct Selection {
     pub(super) tier: Tier,
+    /// The packages whose tests all run.
     pub(super) crates: Scope,
+    /// Single test functions, by package.
+    pub(super) functions: BTreeMap<String, BTreeSet<String>>,
     pub(super) python: Scope,
+    /// A text that the name of each test must contain.
+    pub(super) keyword: Option<String>,
+    /// What generated tests add to their fixed seeds.
+    pub(super) seed_offset: u64,
+    pub(super) is_exploring: bool,
+    pub(super) measures_coverage: bool,
     pub(super) only_builds: bool,
 }
 
-/// A package of the workspace.
-struct Member {
-    name: String,
-    /// Relative to the root.
-    folder: PathBuf,
-    dependencies: Vec<String>,
-}
-
 impl Selection {
-    const NOTHING: Self = Self {
-        tier: Tier::Default,
-        crates: Scope::Only(BTreeSet::new()),
-        python: Scope::Only(BTreeSet::new()),
-        only_builds: false,
-    };
-
     pub(super) fn parse(arguments: &[String]) -> Result<Self, Failure> {
         let members = members()?;
-        let mut selection = Self::NOTHING;
-        for argument in arguments {
+        let mut selection = Self::default();
+        let mut is_changed = false;
+        let mut arguments = arguments.iter();
+        while let Some(argument) = arguments.next() {
             match argument.as_str() {
                 "--beds" | "--long" if selection.tier != Tier::Default => {
                     return Err("--beds and --long are separate runs: give one of them".to_owned());
@@ -60,21 +52,52 @@ impl Selection {
                 "--beds" => selection.tier = Tier::Beds,
                 "--long" => selection.tier = Tier::Long,
                 "--no-run" => selection.only_builds = true,
-                "--changed" => {
-                    for file in changed_files()? {
-                        selection.add_change(&file, &members);
-                    }
+                "--changed" => is_changed = true,
+                "--python-coverage" => {
+                    selection.measures_coverage = true;
+                    selection.python = Scope::All;
+                }
+                "-k" => {
+                    let keyword = arguments.next().ok_or("-k needs a part of a test's name")?;
+                    selection.keyword = Some(keyword.clone());
+                }
+                "--seed" => {
+                    let offset = arguments.next().and_then(|it| it.parse().ok());
+                    selection.seed_offset = offset.ok_or("--seed needs a whole number")?;
                 }
                 name => selection.add_name(name, &members)?,
             }
         }
-        if selection.crates.is_empty() && selection.python.is_empty() {
+        if is_changed {
+            changes::select(&mut selection, &members)?;
+        } else if selection.is_empty() {
             selection.add_all();
         }
         Ok(selection)
     }
 
-    fn add_name(&mut self, name: &str, members: &[Member]) -> Result<(), Failure> {
+    pub(super) fn is_empty(&self) -> bool {
+        !self.has_rust() && self.python.is_empty()
+    }
+
+    pub(super) fn has_rust(&self) -> bool {
+        !self.crates.is_empty() || !self.functions.is_empty()
+    }
+
+    /// Returns whether all tests of the selected crates and files run, with their fixed seeds.
+    pub(super) fn is_unfiltered(&self) -> bool {
+        self.keyword.is_none() && self.seed_offset == 0
+    }
+
+    /// Returns the variables that give tests in both languages their sizes and seeds.
+    pub(super) fn environment(&self) -> Vec<(&'static str, String)> {
+        let mut variables = vec![("PEERGLASS_SEED_OFFSET", self.seed_offset.to_string())];
+        variables.extend((self.tier == Tier::Long).then(|| ("PEERGLASS_LONG", "1".to_owned())));
+        variables
+    }
+
+    pub(super) fn add_name(&mut self, name: &str, members: &[Member]) -> Result<(), Failure> {
+        let name = name.trim_start_matches("./").trim_end_matches('/');
         let is_named = |it: &&Member| it.name == name || it.folder.ends_with(name);
         match members.iter().find(is_named) {
             Some(member) => self.add_package(&member.name),
@@ -82,47 +105,37 @@ impl Selection {
             None if is_python_test(name) => self.python.add(name),
             None => {
                 return Err(format!(
-                    "`{name}` selects no tests: give --beds, --long, --changed, a crate such as \
-                     `kad`, `python`, or a file such as python/tests/test_net.py"
+                    "`{name}` selects no tests: give a crate such as `kad`, `python`, a file such \
+                     as python/tests/test_net.py, or -k and a part of a test's name. \
+                     `cargo xtask` lists the flags"
                 ));
             }
         }
         Ok(())
     }
 
-    /// Dependants of dependants are left to the full run, because they always include the program.
-    fn add_change(&mut self, file: &str, members: &[Member]) {
-        let path = Path::new(file);
-        match members.iter().find(|it| path.starts_with(&it.folder)) {
-            Some(member) => {
-                self.add_package(&member.name);
-                if !path.starts_with(member.folder.join("tests")) {
-                    let uses_it = |it: &&Member| it.dependencies.contains(&member.name);
-                    for dependant in members.iter().filter(uses_it) {
-                        self.add_package(&dependant.name);
-                    }
-                }
-            }
-            None if path.starts_with("notebooks/course") => {
-                self.python.add("notebooks/solutions");
-                self.python.add("python/tests/test_course_syllabus.py");
-            }
-            None if is_python_test(file) => self.python.add(file),
-            None if path.starts_with("python") => self.add_package(EXTENSION),
-            // Tests in both languages read the labs, the manual and the released samples.
-            None => self.add_all(),
-        }
-    }
-
-    fn add_package(&mut self, name: &str) {
+    pub(super) fn add_package(&mut self, name: &str) {
         match name {
             EXTENSION => self.python = Scope::All,
             _ => self.crates.add(name),
         }
     }
 
-    fn add_all(&mut self) {
+    pub(super) fn add_functions(&mut self, package: &str, names: Vec<String>) {
+        for name in names {
+            let functions = self.functions.entry(package.to_owned()).or_default();
+            functions.insert(name);
+        }
+    }
+
+    pub(super) fn add_all(&mut self) {
         (self.crates, self.python) = (Scope::All, Scope::All);
+    }
+}
+
+impl Default for Scope {
+    fn default() -> Self {
+        Self::Only(BTreeSet::new())
     }
 }
 
@@ -131,65 +144,53 @@ impl Scope {
         matches!(self, Self::Only(names) if names.is_empty())
     }
 
-    fn add(&mut self, name: &str) {
+    pub(super) fn contains(&self, name: &str) -> bool {
+        !matches!(self, Self::Only(names) if !names.contains(name))
+    }
+
+    /// Returns whether this scope has every package, file or test of `other`.
+    pub(super) fn covers(&self, other: &Self) -> bool {
+        match other {
+            Self::All => *self == Self::All,
+            Self::Only(names) => names.iter().all(|it| self.contains(file_of(it))),
+        }
+    }
+
+    pub(super) fn add(&mut self, name: &str) {
         if let Self::Only(names) = self {
             names.insert(name.to_owned());
         }
     }
 }
 
-fn is_python_test(file: &str) -> bool {
+/// Returns whether `name` is a test file, a notebook, or pytest's `FILE::TEST`.
+pub(super) fn is_python_test(name: &str) -> bool {
+    let file = file_of(name);
     let prefixes = ["python/tests/test_", "notebooks/solutions/test_"];
     (prefixes.iter().any(|it| file.starts_with(it)) || file.ends_with(".ipynb"))
         && tools::root().join(file).is_file()
 }
 
-fn members() -> Result<Vec<Member>, Failure> {
-    let metadata = MetadataCommand::new()
-        .current_dir(tools::root())
-        .no_deps()
-        .exec();
-    let metadata = metadata.map_err(|why| format!("cannot read the workspace: {why}"))?;
-    let member = |package: &Package| {
-        let manifest = package.manifest_path.strip_prefix(&metadata.workspace_root);
-        Some(Member {
-            name: package.name.to_string(),
-            folder: manifest.ok()?.parent()?.into(),
-            dependencies: package
-                .dependencies
-                .iter()
-                .map(|it| it.name.clone())
-                .collect(),
-        })
-    };
-    Ok(metadata.packages.iter().filter_map(member).collect())
-}
-
-/// Returns the files that differ from the last commit, new ones included.
-fn changed_files() -> Result<Vec<String>, Failure> {
-    let mut status = Command::new("git");
-    status.args(["status", "-z", "--no-renames", "--untracked-files=all"]);
-    let status = tools::quiet(status.current_dir(tools::root()))?;
-    if status.is_empty() {
-        return Err("no file differs from the last commit: name the crates to test".to_owned());
-    }
-    let files = status.split('\0').filter_map(|entry| entry.get(3..));
-    Ok(files.map(str::to_owned).collect())
+fn file_of(test: &str) -> &str {
+    test.split_once("::").map_or(test, |(file, _)| file)
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
-    const TEST: &str = "python/tests/test_net.py";
+    pub(in crate::test) const TEST: &str = "python/tests/test_net.py";
 
-    fn only(names: &[&str]) -> Scope {
+    pub(in crate::test) fn only(names: &[&str]) -> Scope {
         Scope::Only(names.iter().map(|name| name.to_string()).collect())
     }
 
+    pub(in crate::test) fn selection(line: &str) -> Result<Selection, Failure> {
+        Selection::parse(&shlex::split(line).unwrap())
+    }
+
     fn parse(line: &str) -> Result<(Tier, Scope, Scope), Failure> {
-        let arguments: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-        Selection::parse(&arguments).map(|it| (it.tier, it.crates, it.python))
+        selection(line).map(|it| (it.tier, it.crates, it.python))
     }
 
     #[test]
@@ -203,29 +204,15 @@ mod tests {
         );
         assert_eq!(parse("python"), Ok((Tier::Default, only(&[]), Scope::All)));
         assert_eq!(parse(TEST), Ok((Tier::Default, only(&[]), only(&[TEST]))));
-        for wrong in ["kadd", "--bed", "--beds --long", "python/tests/test_.py"] {
-            assert!(parse(wrong).is_err(), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn a_change_selects_its_crate_and_direct_dependants_or_else_everything() {
-        let members = [("a", ""), ("ab", "a"), (EXTENSION, "ab")].map(|(name, on)| Member {
-            name: name.to_owned(),
-            folder: name.into(),
-            dependencies: vec![on.to_owned()],
-        });
-        for (file, crates, python) in [
-            ("a/src/lib.rs", only(&["a", "ab"]), only(&[])),
-            ("a/tests/main.rs", only(&["a"]), only(&[])),
-            ("ab/Cargo.toml", only(&["ab"]), Scope::All),
-            (TEST, only(&[]), only(&[TEST])),
-            ("python/tests/conftest.py", only(&[]), Scope::All),
-            ("labs/raft.toml", Scope::All, Scope::All),
+        for wrong in [
+            "kadd",
+            "--bed",
+            "--beds --long",
+            "python/tests/test_.py",
+            "-k",
+            "--seed x",
         ] {
-            let mut selection = Selection::NOTHING;
-            selection.add_change(file, &members);
-            assert_eq!((selection.crates, selection.python), (crates, python));
+            assert!(parse(wrong).is_err(), "{wrong}");
         }
     }
 }

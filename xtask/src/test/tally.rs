@@ -3,11 +3,40 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::process::Command;
+use std::time::Duration;
 
 use crate::tools::{self, Failure};
 
 /// Number of lines that are repeated from the end of a failed test's output.
 const EXCERPT: usize = 60;
+
+/// A test, as its runner names it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Test {
+    Rust {
+        package: String,
+        name: String,
+    },
+    /// pytest's node id.
+    Python(String),
+}
+
+impl Test {
+    /// Returns the name without the parameters, which may include a seed.
+    pub(crate) fn function(&self) -> &str {
+        let (Self::Rust { name, .. } | Self::Python(name)) = self;
+        name.split_once('[').map_or(name, |(function, _)| function)
+    }
+}
+
+impl fmt::Display for Test {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Rust { package, name } => write!(f, "{package} {name}"),
+            Self::Python(id) => f.write_str(id),
+        }
+    }
+}
 
 /// The numbers of passed, failed and skipped tests.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,6 +46,12 @@ pub(crate) struct Tally {
     pub(crate) skipped: usize,
     /// The failures, which are repeated at the end of a long log.
     pub(crate) failures: Vec<String>,
+    /// The failures that are single tests.
+    pub(crate) failed_tests: Vec<Test>,
+    /// Lines that say what to do about the failures.
+    pub(crate) advice: Vec<String>,
+    /// The time of each test, with its fixtures.
+    times: BTreeMap<Test, Duration>,
     /// The output of each failed test, by its status line in nextest.
     pub(crate) outputs: BTreeMap<String, Vec<String>>,
     /// The latest status line of nextest, if it reports a failure.
@@ -37,7 +72,18 @@ impl Tally {
         self.failed += other.failed;
         self.skipped += other.skipped;
         self.failures.extend(other.failures);
+        self.failed_tests.extend(other.failed_tests);
+        self.advice.extend(other.advice);
+        self.times.extend(other.times);
         self.outputs.extend(other.outputs);
+    }
+
+    /// Returns the tests that took a second or more, the slowest first.
+    pub(crate) fn costliest(&self) -> Vec<(Duration, &Test)> {
+        let times = self.times.iter().map(|(test, time)| (*time, test));
+        let mut times = Vec::from_iter(times.filter(|(time, _)| time.as_secs() > 0));
+        times.sort_by(|a, b| b.cmp(a));
+        times
     }
 
     /// Parses a line of `cargo test`: `test result: ok. 3 passed; 0 failed; 1 ignored; ...` counts,
@@ -67,12 +113,14 @@ impl Tally {
 
     /// Parses a line of pytest: the last, `1 failed, 12 passed, 2 skipped in 3.21s`, counts.
     pub(crate) fn read_pytest(&mut self, line: &str) {
-        let name = line.strip_prefix("FAILED ");
-        self.failures.extend(name.map(str::to_owned));
-        let Some((counts, _)) = line.rsplit_once(" in ") else {
-            return;
-        };
-        self.count(counts);
+        if let Some(failure) = line.strip_prefix("FAILED ").or(line.strip_prefix("ERROR ")) {
+            self.failures.push(failure.to_owned());
+            self.failed_tests.extend(pytest_failure(failure));
+        } else if let Some((test, time)) = pytest_duration(line) {
+            *self.times.entry(test).or_default() += time;
+        } else if let Some((counts, _)) = line.rsplit_once(" in ") {
+            self.count(counts);
+        }
     }
 
     /// Parses the last lines of nextest: `Summary [ 1.2s] 3 tests run: 2 passed (1 slow), 1 failed,
@@ -86,6 +134,8 @@ impl Tally {
             self.skipped = 0;
         } else if self.failed > 0 && line.contains("s] ") {
             self.failures.push(line.to_owned());
+            self.failed_tests
+                .extend(nextest_status(line).map(|(test, _)| test));
         } else if self.failed == 0 && !line.is_empty() {
             self.keep_output(line);
         }
@@ -97,6 +147,7 @@ impl Tally {
             word.bytes().all(|it| it.is_ascii_uppercase()) && rest.contains("s] ")
         });
         if let Some((word, _)) = status {
+            self.times.extend(nextest_status(line));
             self.failing = (!["PASS", "SLOW", "LEAK"].contains(&word)).then(|| line.to_owned());
         } else if let Some(test) = self.failing.clone() {
             self.outputs.entry(test).or_default().push(line.to_owned());
@@ -133,14 +184,20 @@ impl Tally {
         }
     }
 
-    /// Runs a test runner, and adds up its lines with `read_cargo`.
-    pub(crate) fn of(
+    /// Runs a test runner, and adds up its lines with `read`.
+    pub(crate) fn of(command: &mut Command, read: fn(&mut Self, &str)) -> Result<Self, Failure> {
+        Self::with_exit_codes(command, &[0], read)
+    }
+
+    /// Like [`Self::of`], for a runner with several `passing` exit codes.
+    pub(crate) fn with_exit_codes(
         command: &mut Command,
-        read_cargo: fn(&mut Self, &str),
+        passing: &[i32],
+        read: fn(&mut Self, &str),
     ) -> Result<Self, Failure> {
         let mut tally = Self::default();
-        let has_passed = tools::stream(command, |line| read_cargo(&mut tally, line))?;
-        if !has_passed && tally.failed == 0 {
+        let status = tools::stream_status(command, |line| read(&mut tally, line))?;
+        if !status.code().is_some_and(|it| passing.contains(&it)) && tally.failed == 0 {
             tally.fail(format!("`{}`: see above", tools::shown(command)));
         }
         Ok(tally)
@@ -158,6 +215,36 @@ impl Tally {
         }
         tally
     }
+}
+
+/// Parses `PASS [ 1.5s] (2/6) PACKAGE::PROGRAM NAME`.
+fn nextest_status(line: &str) -> Option<(Test, Duration)> {
+    let (time, rest) = line.split_once(" [")?.1.split_once("s] ")?;
+    let mut words = rest.rsplit(' ');
+    let name = words.next()?.to_owned();
+    let package = words.next()?.split("::").next()?.to_owned();
+    Some((Test::Rust { package, name }, seconds(time)?))
+}
+
+/// Parses `1.50s call     FILE::TEST`.
+fn pytest_duration(line: &str) -> Option<(Test, Duration)> {
+    let (time, rest) = line.split_once("s ")?;
+    let phases = ["setup ", "call ", "teardown "];
+    let id = phases.iter().find_map(|it| rest.strip_prefix(it))?;
+    Some((Test::Python(id.trim().to_owned()), seconds(time)?))
+}
+
+/// Parses `FILE::TEST[PARAMETERS] - MESSAGE`. A file that cannot be imported is no test.
+fn pytest_failure(line: &str) -> Option<Test> {
+    let mut ids = line.match_indices(" - ").map(|(end, _)| &line[..end]);
+    let id = ids
+        .find(|it| !it.contains('[') || it.ends_with(']'))
+        .unwrap_or(line);
+    id.contains("::").then(|| Test::Python(id.to_owned()))
+}
+
+fn seconds(text: &str) -> Option<Duration> {
+    Duration::try_from_secs_f64(text.trim().parse().ok()?).ok()
 }
 
 /// Returns the end of a test's output.
@@ -250,6 +337,31 @@ mod tests {
         assert_eq!(total.outputs.len(), 1);
         let kept = excerpt(&total.outputs["FAIL [ 0.1s] (1/2) kad a"]);
         assert!(kept.starts_with("41\n") && kept.ends_with("\n100"));
+    }
+
+    #[test]
+    fn the_costliest_tests_of_both_runners_come_first() {
+        let mut tally = Tally::default();
+        tally.read_nextest("   PASS [   0.900s] (1/2) kad quick");
+        tally.read_nextest("   SLOW [> 60.000s] (───) kad::main a::b");
+        tally.read_nextest("   PASS [  61.500s] (2/2) kad::main a::b");
+        tally.read_pytest("60.00s call     a.py::test[1 in 2]");
+        tally.read_pytest("2.00s setup    a.py::test[1 in 2]");
+        let costliest = tally.costliest().into_iter();
+        let costliest = Vec::from_iter(costliest.map(|(time, test)| format!("{time:?} {test}")));
+        assert_eq!(costliest, ["62s a.py::test[1 in 2]", "61.5s kad a::b"]);
+    }
+
+    #[test]
+    fn failed_tests_are_named_without_their_messages() {
+        let mut tally = Tally::default();
+        tally.read_nextest(" Summary [ 9.0s] 1 test run: 0 passed, 1 timed out");
+        tally.read_nextest(" TIMEOUT [ 9.0s] (1/1) kad::main a::b");
+        tally.read_pytest("FAILED a.py::test[1 - 2] - assert [1] - 2");
+        tally.read_pytest("ERROR a.py::other");
+        tally.read_pytest("ERROR b.py - SyntaxError");
+        let names = Vec::from_iter(tally.failed_tests.iter().map(Test::to_string));
+        assert_eq!(names, ["kad a::b", "a.py::test[1 - 2]", "a.py::other"]);
     }
 
     #[test]

@@ -1,9 +1,10 @@
 //! The Rust tests. cargo-nextest schedules them, and `.config/nextest.toml` assigns them to tiers.
 
 use std::ffi::OsString;
-use std::{env, fs, iter, thread};
+use std::{env, fs, iter};
 
-use super::selection::{Scope, Tier};
+use super::members::MOBILE;
+use super::selection::{Scope, Selection, Tier};
 use super::tally::Tally;
 use crate::tools::{self, Failure};
 use crate::{compat, subcommands};
@@ -11,90 +12,93 @@ use crate::{compat, subcommands};
 /// The variable with the path of the last release's program.
 const RELEASED: &str = "PEERGLASS_RELEASED";
 
+/// Cargo chooses features by the selected packages. With these two, every selection has the
+/// features of the whole workspace, and reuses its build. They have no tests, so they are not built.
+pub(crate) const SAME_FEATURES: [&str; 2] = ["--package=workspace-hack", "--package=peerglass-py"];
+
 /// Builds the selected test programs, and the extension if there are Python tests. Clippy checks
 /// the examples, so they are not linked.
-pub(super) fn build(tier: Tier, crates: &Scope, python: &Scope) -> Result<Tally, Failure> {
-    let cargo = |targets: &[&str], crates| {
+pub(super) fn build(selection: &Selection) -> Result<Tally, Failure> {
+    let cargo = |targets: &[&str], packages: Vec<String>| {
         let mut command = tools::cargo(&["build"]);
-        Tally::of(
-            command.args(targets).args(packages(tier, crates)),
-            Tally::read_cargo,
-        )
+        Tally::of(command.args(targets).args(packages), Tally::read_cargo)
     };
-    if *crates == Scope::All {
+    if selection.crates == Scope::All {
         // In one call, or the extension would compile alone on one core.
-        return cargo(&["--lib", "--bins", "--tests"], crates);
+        return cargo(&["--lib", "--bins", "--tests"], packages(selection));
     }
     let mut tally = Tally::default();
-    if !python.is_empty() {
-        tally.add(cargo(&["--lib", "--bins"], &Scope::All)?);
+    if !selection.python.is_empty() {
+        tally.add(cargo(&["--lib"], package_flags(["peerglass"]))?);
     }
-    if !crates.is_empty() {
-        tally.add(cargo(&["--tests"], crates)?);
+    if selection.has_rust() && tally.failed == 0 {
+        tally.add(cargo(&["--tests"], packages(selection))?);
     }
     Ok(tally)
 }
 
-/// Runs the tier's tests, and prints the time of each.
-pub(super) fn tests(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
+/// Runs the selected tests, and prints the time of each.
+pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
     let skips = tools::target_dir().join("xtask-skips.txt");
     let blame = |why| format!("cannot access {}: {why}", skips.display());
     fs::write(&skips, "").map_err(blame)?;
-    // Many tests wait for sockets and disks, so one for each core would leave it idle.
-    let threads = 2 * thread::available_parallelism().map_or(1, usize::from);
     let mut command = subcommands::NEXTEST.command()?;
     command
-        .args(["run", "--tests", "--color=never"])
-        .arg(format!("--test-threads={threads}"))
-        .args(packages(tier, crates))
+        .args(["run", "--tests", "--color=never", "--ignore-default-filter"])
+        .arg(format!("--test-threads={}", tools::parallel_tests()))
+        .arg(format!("--filterset={}", filter(selection)))
+        .args(packages(selection))
+        .args(&selection.keyword)
+        .envs(selection.environment())
+        .env(
+            "PROPTEST_RNG_SEED",
+            selection.seed_offset.wrapping_add(1).to_string(),
+        )
+        // The seed repeats a failure, so proptest needs no files of its own.
+        .env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1")
         .env("PATH", path_with_our_python()?)
         .env("PEERGLASS_SKIPS", &skips);
-    match tier {
-        Tier::Default => command.arg("--profile=default"),
-        Tier::Beds => command.args([
-            "--profile=default",
-            "--ignore-default-filter",
-            "--filterset=(not default() - test(/^last_release::/)) | package(peerglass-mobile)",
-        ]),
-        // The pairs of networks are the only bed with two sizes.
-        Tier::Long => command
-            .args([
-                "--profile=long",
-                "--ignore-default-filter",
-                "--filterset=default() | test(/^(nat::pairs|last_release::)/)",
-            ])
-            .env("PEERGLASS_LONG", "1"),
-    };
-    if tier == Tier::Long && has_the_program(crates) && env::var_os(RELEASED).is_none() {
+    let is_long = selection.tier == Tier::Long;
+    command.args(["--profile", if is_long { "long" } else { "default" }]);
+    if is_long && selection.crates.contains("peerglass") && env::var_os(RELEASED).is_none() {
         command.env(RELEASED, compat::release::build_program()?);
     }
-    if *crates != Scope::All {
+    if selection.crates != Scope::All || selection.keyword.is_some() {
         command.arg("--no-tests=warn");
     }
-    if tools::in_ci() && env::var_os("PROPTEST_RNG_SEED").is_none() {
-        // Locally, property tests explore. In CI they try the same cases every time.
-        command.env("PROPTEST_RNG_SEED", "1");
+    if selection.is_exploring {
+        command.arg("--status-level=slow");
     }
     let mut tally = Tally::of(&mut command, Tally::read_nextest)?;
     tally.set_aside(&fs::read_to_string(&skips).map_err(blame)?);
     Ok(tally)
 }
 
-fn has_the_program(crates: &Scope) -> bool {
-    match crates {
-        Scope::All => true,
-        Scope::Only(names) => names.iter().any(|name| name == "peerglass"),
-    }
+/// Returns the selection as a filterset of nextest.
+fn filter(selection: &Selection) -> String {
+    const ONLY_LONG: &str = "test(/^last_release::|_in_long_tier$/)";
+    let tier = match selection.tier {
+        Tier::Default => format!("default() - {ONLY_LONG}"),
+        Tier::Beds => format!("not default() | package({MOBILE})"),
+        // The pairs of networks are the only bed with two sizes.
+        Tier::Long => "default() | test(/^nat::pairs/)".to_owned(),
+    };
+    let Scope::Only(crates) = &selection.crates else {
+        return tier;
+    };
+    let crates = crates.iter().map(|it| format!("package({it})"));
+    let functions = selection.functions.iter().map(|(package, names)| {
+        let names = Vec::from_iter(names.iter().map(String::as_str)).join("|");
+        format!("package({package}) & test(/(^|::)({names})$/)")
+    });
+    let chosen = Vec::from_iter(crates.chain(functions)).join(" | ");
+    format!("({tier}) & ({chosen})")
 }
 
 /// Runs the examples in the documentation, which nextest cannot.
-pub(super) fn examples(tier: Tier, crates: &Scope) -> Result<Tally, Failure> {
-    // Cargo refuses `--doc` for a selection without a library.
-    if packages(tier, crates) == ["--package=xtask"] {
-        return Ok(Tally::default());
-    }
+pub(super) fn examples(selection: &Selection) -> Result<Tally, Failure> {
     let mut command = tools::cargo(&["test", "--doc", "--quiet", "--no-fail-fast"]);
-    Tally::of(command.args(packages(tier, crates)), Tally::read_cargo)
+    Tally::of(command.args(packages(selection)), Tally::read_cargo)
 }
 
 /// Tests start `python3` hundreds of times, which takes far longer through a version manager.
@@ -105,11 +109,20 @@ fn path_with_our_python() -> Result<OsString, Failure> {
     env::join_paths(folders).map_err(|why| format!("cannot add the target folder to PATH: {why}"))
 }
 
-fn packages(tier: Tier, crates: &Scope) -> Vec<String> {
-    match crates {
-        Scope::All if tier == Tier::Beds => vec!["--workspace".into()],
-        // Its few tests need UniFFI's generator, which is slow to build, so they run with Kotlin's.
-        Scope::All => vec!["--workspace".into(), "--exclude=peerglass-mobile".into()],
-        Scope::Only(names) => names.iter().map(|it| format!("--package={it}")).collect(),
+fn packages(selection: &Selection) -> Vec<String> {
+    match &selection.crates {
+        Scope::All if selection.tier == Tier::Beds => vec!["--workspace".into()],
+        Scope::All => vec!["--workspace".into(), format!("--exclude={MOBILE}")],
+        Scope::Only(names) => package_flags(
+            names
+                .iter()
+                .chain(selection.functions.keys())
+                .map(String::as_str),
+        ),
     }
+}
+
+fn package_flags<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
+    let flags = names.into_iter().map(|it| format!("--package={it}"));
+    flags.chain(SAME_FEATURES.map(str::to_owned)).collect()
 }

@@ -1,5 +1,5 @@
-# Runs the tests at their full size, and checks the dependencies for security advisories.
-name: Long tests
+# Runs every check, tries new seeds, and checks the dependencies for security advisories.
+name: Nightly
 
 on:
   schedule:
@@ -10,10 +10,17 @@ permissions:
   contents: read
 
 jobs:
-  linux:
+  release-check:
+    uses: ./.github/workflows/release-check.yml
+
+  explore:
+    strategy:
+      fail-fast: false
+      matrix:
+        task: [explore 60, fuzz]
     uses: ./.github/workflows/linux.yml
     with:
-      long: true
+      task: ${{ matrix.task }}
 
   # Not in `.ci/run`, because a new advisory would fail commits that did not cause it.
   advisories:

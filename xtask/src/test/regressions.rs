@@ -1,0 +1,106 @@
+//! The seeds with which `cargo xtask explore` found a failure, which then run as tests.
+//!
+//! Each line of [`FILE`] has the arguments of `cargo xtask test` that repeat one failure.
+
+use std::fs;
+
+use super::run_tests;
+use super::selection::{Selection, Tier};
+use super::tally::{Tally, Test};
+use crate::tools::{self, Failure};
+
+pub(super) const FILE: &str = "xtask/seeds.txt";
+
+/// Adds a failure to the file, and returns the command that repeats it.
+pub(super) fn keep(test: &Test, selection: &Selection) -> Result<String, Failure> {
+    let line = line(test, selection)?;
+    let text = format!("{}\n{line}\n", read()?.trim_end());
+    fs::write(tools::root().join(FILE), text)
+        .map_err(|why| format!("cannot add `{line}` to {FILE}: {why}"))?;
+    Ok(format!("cargo xtask test {line}"))
+}
+
+/// Runs the lines whose tests are part of `selection`.
+pub(super) fn run(selection: &Selection) -> Result<Tally, Failure> {
+    let mut total = Tally::default();
+    let text = read()?;
+    let lines = text.lines().map(str::trim);
+    for line in lines.filter(|it| !it.is_empty() && !it.starts_with('#')) {
+        let kept = parse(line).map_err(|why| format!("{FILE} has the line `{line}`: {why}"))?;
+        if !is_part(&kept, selection) {
+            continue;
+        }
+        let mut tally = run_tests(&kept)?;
+        if tally.failed > 0 {
+            tally
+                .advice
+                .push(format!("to repeat: cargo xtask test {line}"));
+        } else if tally.passed + tally.skipped == 0 {
+            tally.fail(format!(
+                "`{line}` in {FILE} selects no test: correct the name"
+            ));
+        }
+        total.add(tally);
+    }
+    Ok(total)
+}
+
+fn is_part(kept: &Selection, whole: &Selection) -> bool {
+    kept.tier == whole.tier
+        && whole.crates.covers(&kept.crates)
+        && whole.python.covers(&kept.python)
+}
+
+fn line(test: &Test, selection: &Selection) -> Result<String, Failure> {
+    let seed = selection.seed_offset.to_string();
+    let mut words = match test {
+        Test::Rust { package, name } => vec![package, "-k", name],
+        Test::Python(id) => vec![id.as_str()],
+    };
+    words.extend(["--seed", &seed]);
+    words.extend((selection.tier == Tier::Long).then_some("--long"));
+    shlex::try_join(words).map_err(|why| format!("cannot quote {test}: {why}"))
+}
+
+fn parse(line: &str) -> Result<Selection, Failure> {
+    Selection::parse(&shlex::split(line).ok_or("a quote is not closed")?)
+}
+
+fn read() -> Result<String, Failure> {
+    let text = fs::read_to_string(tools::root().join(FILE));
+    let text = text.map_err(|why| format!("cannot read {FILE}: {why}"))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::selection::tests::{TEST, only};
+    use super::*;
+
+    fn kept(test: &Test, arguments: &str) -> Selection {
+        parse(&line(test, &parse(arguments).unwrap()).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn a_kept_rust_failure_runs_with_its_crate_in_its_tier() {
+        let test = Test::Rust {
+            package: "peerglass-kad".to_owned(),
+            name: "a::b".to_owned(),
+        };
+        let kept = kept(&test, "--long --seed 7");
+        assert_eq!(kept, parse("kad -k a::b --seed 7 --long").unwrap());
+        let wholes = ["--long", "--long kad", "kad", "--long net", "--long python"];
+        let runs = wholes.map(|it| is_part(&kept, &parse(it).unwrap()));
+        assert_eq!(runs, [true, true, false, false, false]);
+    }
+
+    #[test]
+    fn a_kept_python_failure_runs_with_its_file() {
+        let id = format!("{TEST}::test_a[it's 7]");
+        let kept = kept(&Test::Python(id.clone()), "--seed 7");
+        assert_eq!((&kept.python, kept.seed_offset), (&only(&[&id]), 7));
+        let wholes = ["", TEST, "python/tests/test_run.py", "kad"];
+        let runs = wholes.map(|it| is_part(&kept, &parse(it).unwrap()));
+        assert_eq!(runs, [true, true, false, false]);
+    }
+}
