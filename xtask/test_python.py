@@ -43,7 +43,8 @@ def installed_extension() -> Path:
     if wheel is None or not (library := Path(str(wheel.locate_file(EXTENSION)))).is_file():
         sys.exit(
             "error: this Python has no peerglass wheel to take the extension module from. Run "
-            f"`{sys.executable} -m pip install peerglass`, or build it with `cargo xtask test`."
+            f"`{sys.executable} -m pip install -r xtask/requirements.txt FILE.whl`, or build the "
+            "module with `cargo xtask test python`."
         )
     manifest = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))
     if wheel.version != (version := manifest["workspace"]["package"]["version"]):

@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        task: [explore 60, fuzz]
+        task: [explore 60, explore 60 --long, explore 10 --beds, fuzz]
     uses: ./.github/workflows/linux.yml
     with:
       task: ${{ matrix.task }}

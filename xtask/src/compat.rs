@@ -22,6 +22,7 @@ use std::process::Command;
 
 use serde::Deserialize;
 
+use crate::subcommands;
 use crate::tools::{self, Failure};
 
 /// The commit of the last release.
@@ -41,10 +42,13 @@ struct Exceptions {
 
 /// Runs every step, and lists all problems at the end.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
-    if let Some(unknown) = arguments.first() {
+    if let Some(unknown) = arguments.iter().find(|it| *it != "--no-run") {
         return Err(format!(
-            "`cargo xtask compat` takes no arguments: leave out `{unknown}`"
+            "`cargo xtask compat` takes only --no-run: leave out `{unknown}`"
         ));
+    }
+    if !arguments.is_empty() {
+        return subcommands::SEMVER_CHECKS.command().map(drop);
     }
     let exceptions: Exceptions = toml::from_str(&read(&tools::root().join(EXCEPTIONS))?)
         .map_err(|why| format!("{EXCEPTIONS}: {why}"))?;

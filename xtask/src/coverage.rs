@@ -70,6 +70,8 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     // Programs and counts of an earlier run would be added to those of this one.
     tools::quiet(&mut command(&["clean", "--workspace"]))?;
     let mut tests = command(&["--workspace", "--no-report", "--no-fail-fast"]);
+    // This build has its own target folder, without the beds. A skip can only lower the coverage.
+    tests.env_remove("CI").env("PROPTEST_RNG_SEED", "1");
     if !tools::stream(&mut tests, |_| ())? {
         return Err("tests failed: see above".to_owned());
     }

@@ -39,7 +39,7 @@ The project's own tasks. Run them from anywhere inside the repository.
       --no-run   Only installs and builds what the tests need.
   cargo xtask test --python-coverage
       The Python tests, which must run 95 % of the package's lines.
-  cargo xtask explore MINUTES [--long] [--changed | NAME…] [-k TEXT]
+  cargo xtask explore MINUTES [--beds | --long] [--changed | NAME…] [-k TEXT]
       Runs the generated tests, property tests and fuzz targets on new seeds, and starts further
       rounds for MINUTES. A failure prints its command, and becomes a test in xtask/seeds.txt.
   cargo xtask release-check [PART…]
@@ -66,9 +66,9 @@ The project's own tasks. Run them from anywhere inside the repository.
       links and in swarms, of an idle daemon, and of the simulator's error against real nodes. The
       last four need Linux, and all of those but `idle` need root, ip and cc; `links` also needs
       micromamba.
-  cargo xtask compat
+  cargo xtask compat [--no-run]
       Whether the releases' Rust programs compile, no library breaks its released API, and new
-      public types can grow. Takes minutes; installs cargo-semver-checks below the target folder.
+      public types can grow. Takes minutes. --no-run only installs cargo-semver-checks.
 
 A first change usually goes: edit, `cargo xtask test --changed`, `cargo xtask check`, commit.
 CI's gate runs test, check and compat. The rules behind the checks are in CONTRIBUTING.md.

@@ -18,11 +18,7 @@ const PARTS: &[Part] = &[
     ("beds", &["cargo xtask test --beds"]),
     ("python-coverage", &["cargo xtask test --python-coverage"]),
     ("long", &["cargo xtask test --long"]),
-    // It runs the beds too, so their programs must be installed.
-    (
-        "coverage",
-        &["cargo xtask test --beds --no-run", "cargo xtask coverage"],
-    ),
+    ("coverage", &["cargo xtask coverage"]),
     ("site", &["cargo xtask site"]),
     (
         "platforms",

@@ -68,6 +68,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 
 /// Tests the release files instead of the working tree.
 fn journeys(arguments: &[String]) -> Result<(), Failure> {
+    programs::set_up();
     let mut command = platforms::journeys();
     command.args(arguments.iter().filter(|it| *it != "--platforms"));
     let mut report = Report::default();

@@ -61,7 +61,7 @@ pub(crate) fn at_root(program: &Path, arguments: &[&str]) -> Command {
     command
         .env_remove("CARGO_MANIFEST_DIR")
         .env_remove("CARGO_MANIFEST_PATH");
-    if in_ci() && std::env::var_os("CARGO_INCREMENTAL").is_none() {
+    if in_ci() && std::env::var_os("CARGO_INCREMENTAL").is_none_or(|it| it == "0") {
         // CI builds once, which these settings make quickest.
         command.env("CARGO_INCREMENTAL", "0");
         command.env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "1");

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::members::{MOBILE, Member, owner, rust_sources};
 use super::selection::{Selection, is_python_test};
-use super::sources;
+use super::{regressions, sources};
 use crate::check::words;
 use crate::tools::{self, Failure};
 
@@ -21,24 +21,34 @@ type Rule = (
 const RULES: &[Rule] = &[
     (".ci/", &[], &[]),
     (".github/", &["xtask"], &[]),
-    ("beds/", &["cli", "net"], &["beds/"]),
+    (
+        "beds/",
+        &["cli", "maelstrom", "mesh", "mobile", "net", "node"],
+        &["beds/"],
+    ),
     ("clippy.toml", &[], &[]),
+    (
+        "crates/maelstrom/launchers/",
+        &["cli", "maelstrom"],
+        &["maelstrom"],
+    ),
     ("deny.toml", &[], &[]),
     ("docs/api/", &[], &["docs/api"]),
     ("docs/pictures/", &[], &["docs/pictures"]),
     ("docs/tutorials/", &[], &["import tutorial"]),
-    (
-        "fuzz/corpus/",
-        &["fuzz", "cli", "lab", "net"],
-        &["fuzz/corpus"],
-    ),
+    ("fuzz/corpus/", &["fuzz", "net"], &["fuzz/corpus"]),
     ("labs/", &["catalog", "cli", "lab", "runner", "python"], &[]),
     ("mkdocs.yml", &[], &["mkdocs"]),
     ("notebooks/", &[], &["notebooks"]),
     ("playground/", &[], &["playground"]),
     ("pyproject.toml", &["python"], &[]),
+    ("python/examples/", &[], &["examples"]),
     ("python/", &["python"], &[]),
-    ("viewer/", &["trace"], &["player_page", "Browser", "widget"]),
+    (
+        "viewer/",
+        &["trace"],
+        &["player_page", "Browser", "widget", "Peerglass.mount"],
+    ),
     ("xtask/bench/", &[], &["xtask/bench"]),
     ("xtask/manual/", &[], &["xtask/manual"]),
     ("xtask/release/", &[], &["xtask/release"]),
@@ -70,9 +80,9 @@ fn add(selection: &mut Selection, file: &str, members: &[Member]) -> Result<(), 
             selection.python.add(file);
         }
     } else if is_python_test(file) {
-        selection.python.add(file);
-        let module = Path::new(file).file_stem().unwrap_or_default().display();
-        return add_python_readers(selection, &[&format!("from {module} import")]);
+        return add_with_importers(selection, file);
+    } else if file == regressions::FILE {
+        return regressions::select(selection);
     } else if file.starts_with("notebooks/solutions/") {
         selection.python.add("notebooks/solutions");
     }
@@ -117,8 +127,24 @@ fn add_page(selection: &mut Selection, page: &str, members: &[Member]) -> Result
     }
 }
 
-/// Adds the Python test files that contain one of `texts`.
+fn add_with_importers(selection: &mut Selection, file: &str) -> Result<(), Failure> {
+    selection.python.add(file);
+    let module = Path::new(file).file_stem().unwrap_or_default().display();
+    let mut importers = python_readers(&[&format!("\nfrom {module} import")])?;
+    importers.retain(|it| !selection.python.contains(it));
+    (importers.iter()).try_for_each(|it| add_with_importers(selection, it))
+}
+
 fn add_python_readers(selection: &mut Selection, texts: &[&str]) -> Result<(), Failure> {
+    for file in python_readers(texts)? {
+        selection.python.add(&file);
+    }
+    Ok(())
+}
+
+/// Returns the Python test files that contain one of `texts`.
+fn python_readers(texts: &[&str]) -> Result<Vec<String>, Failure> {
+    let mut readers = Vec::new();
     for file in words::files()? {
         if let Some(name) = file
             .to_str()
@@ -126,10 +152,10 @@ fn add_python_readers(selection: &mut Selection, texts: &[&str]) -> Result<(), F
             && let Some(source) = words::read(&file)?
             && texts.iter().any(|it| source.contains(it))
         {
-            selection.python.add(name);
+            readers.push(name.to_owned());
         }
     }
-    Ok(())
+    Ok(readers)
 }
 
 #[cfg(test)]
@@ -183,9 +209,7 @@ mod tests {
             assert!(tools::root().join(start).exists(), "{start}");
             assert_ne!(changed(start, &members).crates, Scope::All, "{start}");
             for text in *texts {
-                let mut readers = Selection::default();
-                add_python_readers(&mut readers, &[text]).unwrap();
-                assert!(!readers.is_empty(), "{text}");
+                assert!(!python_readers(&[text]).unwrap().is_empty(), "{text}");
             }
         }
     }

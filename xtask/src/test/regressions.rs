@@ -23,10 +23,7 @@ pub(super) fn keep(test: &Test, selection: &Selection) -> Result<String, Failure
 /// Runs the lines whose tests are part of `selection`.
 pub(super) fn run(selection: &Selection) -> Result<Tally, Failure> {
     let mut total = Tally::default();
-    let text = read()?;
-    let lines = text.lines().map(str::trim);
-    for line in lines.filter(|it| !it.is_empty() && !it.starts_with('#')) {
-        let kept = parse(line).map_err(|why| format!("{FILE} has the line `{line}`: {why}"))?;
+    for (line, kept) in lines()? {
         if !is_part(&kept, selection) {
             continue;
         }
@@ -45,6 +42,29 @@ pub(super) fn run(selection: &Selection) -> Result<Tally, Failure> {
     Ok(total)
 }
 
+/// Adds the crate or the file of every line to `selection`, so that all lines run.
+pub(super) fn select(selection: &mut Selection) -> Result<(), Failure> {
+    for (_, kept) in lines()? {
+        selection.crates.cover(&kept.crates);
+        selection.python.cover(&kept.python);
+    }
+    Ok(())
+}
+
+fn lines() -> Result<Vec<(String, Selection)>, Failure> {
+    let parsed = |line: &str| match parse(line) {
+        Ok(kept) => Ok((line.to_owned(), kept)),
+        Err(why) => Err(format!("{FILE} has the line `{line}`: {why}")),
+    };
+    let is_test = |line: &&str| !line.is_empty() && !line.starts_with('#');
+    read()?
+        .lines()
+        .map(str::trim)
+        .filter(is_test)
+        .map(parsed)
+        .collect()
+}
+
 fn is_part(kept: &Selection, whole: &Selection) -> bool {
     kept.tier == whole.tier
         && whole.crates.covers(&kept.crates)
@@ -58,7 +78,11 @@ fn line(test: &Test, selection: &Selection) -> Result<String, Failure> {
         Test::Python(id) => vec![id.as_str()],
     };
     words.extend(["--seed", &seed]);
-    words.extend((selection.tier == Tier::Long).then_some("--long"));
+    match selection.tier {
+        Tier::Default => {}
+        Tier::Beds => words.push("--beds"),
+        Tier::Long => words.push("--long"),
+    }
     shlex::try_join(words).map_err(|why| format!("cannot quote {test}: {why}"))
 }
 

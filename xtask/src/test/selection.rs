@@ -43,6 +43,7 @@ impl Selection {
         let members = members()?;
         let mut selection = Self::default();
         let mut is_changed = false;
+        let count = arguments.len();
         let mut arguments = arguments.iter();
         while let Some(argument) = arguments.next() {
             match argument.as_str() {
@@ -53,6 +54,11 @@ impl Selection {
                 "--long" => selection.tier = Tier::Long,
                 "--no-run" => selection.only_builds = true,
                 "--changed" => is_changed = true,
+                "--python-coverage" if count > 1 => {
+                    return Err(
+                        "--python-coverage needs all Python tests: give it alone".to_owned()
+                    );
+                }
                 "--python-coverage" => {
                     selection.measures_coverage = true;
                     selection.python = Scope::All;
@@ -153,6 +159,14 @@ impl Scope {
         match other {
             Self::All => *self == Self::All,
             Self::Only(names) => names.iter().all(|it| self.contains(file_of(it))),
+        }
+    }
+
+    /// Grows until it [covers](Self::covers) `other`.
+    pub(super) fn cover(&mut self, other: &Self) {
+        match other {
+            Self::All => *self = Self::All,
+            Self::Only(names) => names.iter().for_each(|it| self.add(file_of(it))),
         }
     }
 
