@@ -29,7 +29,9 @@ pub(super) fn build(selection: &Selection) -> Result<Tally, Failure> {
     }
     let mut tally = Tally::default();
     if !selection.python.is_empty() {
-        tally.add(cargo(&["--lib"], package_flags(["peerglass"]))?);
+        // A tutorial links the workbench.
+        let libraries = package_flags(["peerglass", "peerglass-workbench"]);
+        tally.add(cargo(&["--lib"], libraries)?);
     }
     if selection.has_rust() && tally.failed == 0 {
         tally.add(cargo(&["--tests"], packages(selection))?);
