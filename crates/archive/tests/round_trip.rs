@@ -98,6 +98,21 @@ fn recorded(dir: &Path, records: impl Iterator<Item = Record>) {
     recording.finish().expect("the disk takes it");
 }
 
+/// The number of records after which a recording starts a new file by itself.
+const FULL_FILE: u64 = 1 << 20;
+
+/// Records `total` records, of which the first file has `split`.
+fn recorded_in_two_files(dir: &Path, split: u64, total: u64) {
+    let mut recording = Recording::create(dir, RunHeader::sim("made up", 7), Capture::Full)
+        .expect("the directory is ours");
+    (0..split).for_each(|seq| recording.record(&record(seq)));
+    if split < FULL_FILE {
+        recording.flush();
+    }
+    (split..total).for_each(|seq| recording.record(&record(seq)));
+    recording.finish().expect("the disk takes it");
+}
+
 fn rows(run: &Run, filter: Option<&str>) -> Vec<Row> {
     let filter: Option<Filter> = filter.map(|text| text.parse().expect("a filter"));
     run.rows(filter.as_ref())
@@ -134,25 +149,46 @@ fn a_run_of_no_records_is_a_run() {
 
 #[test]
 fn a_run_over_several_row_groups_and_files_is_filtered_as_its_rows_are() {
-    const MANY: u64 = (1 << 20) + 70_000;
+    is_filtered_as_its_rows_are(
+        70_250,
+        75_000,
+        ["time > 70s && kind == sent", "why ~ hard && seq >= 72000"],
+    );
+}
+
+#[test]
+fn a_run_that_overflows_a_file_is_filtered_as_its_rows_are_in_long_tier() {
+    is_filtered_as_its_rows_are(
+        FULL_FILE,
+        FULL_FILE + 70_000,
+        [
+            "time > 1048s && kind == sent",
+            "why ~ hard && seq >= 1100000",
+        ],
+    );
+}
+
+/// The `late` filters select records of the second file.
+#[allow(clippy::unwrap_used, reason = "tests")]
+fn is_filtered_as_its_rows_are(split: u64, total: u64, late: [&str; 2]) {
     let dir = tempfile::tempdir().unwrap();
-    recorded(dir.path(), (0..MANY).map(record));
+    recorded_in_two_files(dir.path(), split, total);
     assert_eq!(fs::read_dir(dir.path().join("records")).unwrap().count(), 2);
     let run = Run::open(dir.path()).unwrap();
-    assert_eq!(run.len(), MANY);
+    assert_eq!(run.len(), total);
     let texts = [
         "seq in 65530..65545",
-        "time > 1048s && kind == sent",
+        late[0],
         "peer == 3 && type == NODES && size > 1MiB",
         "fields.peer == 4 && seq < 1000",
         "operation == \"kad#2\"",
-        "why ~ hard && seq >= 1100000",
+        late[1],
         "proto == transfer && seq <= 3000",
         "type == nothing",
         "from == 4 && to == 6 && seq < 400",
     ];
     let mut cases = texts.map(|text| (text, text.parse::<Filter>().unwrap(), Vec::new()));
-    for row in (0..MANY).map(|seq| Row::from(&record(seq))) {
+    for row in (0..total).map(|seq| Row::from(&record(seq))) {
         for (_, filter, expected) in &mut cases {
             if filter.matches(&row) {
                 expected.push(row.seq);
@@ -168,7 +204,7 @@ fn a_run_over_several_row_groups_and_files_is_filtered_as_its_rows_are() {
         assert_eq!(run.count(&filter).unwrap(), expected.len() as u64, "{text}");
     }
     // An operation that spans two files is one entry.
-    let number = (1 << 20) / 500;
+    let number = (split / 500) as u32;
     let at = run
         .operations(Some("kad"), Some(Peer(1)), Some(number))
         .unwrap();
@@ -176,13 +212,13 @@ fn a_run_over_several_row_groups_and_files_is_filtered_as_its_rows_are() {
         matches!(record.what, What::Step { operation, .. } if operation.number == number)
             && record.peer == Peer(1)
     };
-    let seqs: Vec<u64> = (0..MANY)
+    let seqs: Vec<u64> = (0..total)
         .map(record)
         .filter(steps)
         .map(|record| record.seq)
         .collect();
     let (first, last) = (seqs[0], seqs[seqs.len() - 1]);
-    assert!(first < 1 << 20 && last >= 1 << 20);
+    assert!(first < split && last >= split);
     assert_eq!(
         at,
         [OperationAt {
@@ -550,15 +586,24 @@ fn a_simulation_takes_the_place_of_a_run_only_once_it_has_records() {
 
 #[test]
 fn missing_records_are_reported() {
+    a_missing_file_is_reported(1000, 1500);
+}
+
+#[test]
+fn missing_records_of_a_full_file_are_reported_in_long_tier() {
+    a_missing_file_is_reported(FULL_FILE, 1_100_000);
+}
+
+#[allow(clippy::unwrap_used, reason = "tests")]
+fn a_missing_file_is_reported(split: u64, total: u64) {
     let dir = tempfile::tempdir().unwrap();
-    // More than a file holds.
-    recorded(dir.path(), (0..1_100_000).map(record));
+    recorded_in_two_files(dir.path(), split, total);
     assert_eq!(Run::open(dir.path()).unwrap().missing(), None);
     let first = dir.path().join("records/000000.parquet");
     fs::rename(&first, dir.path().join("elsewhere")).unwrap();
     let run = Run::open(dir.path()).unwrap();
     let missing = run.missing().unwrap();
-    assert_eq!(missing.records, 1_100_000 - run.len());
+    assert_eq!(missing.records, total - run.len());
     assert_eq!(missing.files, [first]);
     assert!(missing.to_string().contains("000000.parquet is not there"));
     assert!(!run.operations(None, None, None).unwrap().is_empty());

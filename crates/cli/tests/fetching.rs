@@ -48,7 +48,7 @@ fn a_fetch_that_is_killed_again_and_again_ends_by_the_same_command() {
     let part = there.path("album.part");
     let out = there.path("album");
     let mut random = noise(800, "kills").into_iter();
-    for round in 0..4 {
+    for round in 0..test_support::sized(2, 4) {
         let mut shares: Vec<u64> = random.by_ref().take(3).map(u64::from).collect();
         shares.sort_unstable();
         for share in shares {

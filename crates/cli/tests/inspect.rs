@@ -4,15 +4,24 @@ mod packets;
 mod raft;
 mod replays;
 
+use test_support::sized;
+
 use crate::support::{ALONE, Home, field};
 
 const SCENARIO: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/first-look.toml");
 
+/// Simulates the lab. The default tier has fewer peers, which join sooner.
+fn simulate(home: &Home, arguments: &[&str]) {
+    let lab = std::fs::read_to_string(SCENARIO).unwrap();
+    home.write("lab.toml", sized(lab.replace("30 s", "5 s"), lab));
+    let sim = ["sim", "lab.toml", "--peers", sized("25", "60")];
+    home.run(&[&sim[..], arguments].concat()).fine();
+}
+
 /// Returns a home that contains a recorded run.
 fn recorded() -> Home {
     let home = Home::new();
-    home.run(&["sim", SCENARIO, "--peers", "60", "--out", "run"])
-        .fine();
+    simulate(&home, &["--out", "run"]);
     home
 }
 
@@ -363,12 +372,8 @@ fn causes_round_trips_and_differences_are_reported() {
     let odd = home.json(&["inspect", "run", "--odd", "--json"]);
     assert_eq!(odd["damaged"], false, "{odd}");
 
-    home.run(&["sim", SCENARIO, "--peers", "60", "--out", "again"])
-        .fine();
-    home.run(&[
-        "sim", SCENARIO, "--peers", "60", "--seed", "77", "--out", "other",
-    ])
-    .fine();
+    simulate(&home, &["--out", "again"]);
+    simulate(&home, &["--seed", "77", "--out", "other"]);
     assert_eq!(home.json(&["diff", "run", "again", "--json"])["same"], true);
     let other = home.json(&["diff", "run", "other", "--json"]);
     assert!(

@@ -32,13 +32,11 @@ fn a_bystander_on_the_lan_learns_a_cid_only_from_a_get_by_bare_cid() {
 /// See `beds/lan/routers.sh`.
 const ROUTERS: [&str; 6] = ["home", "moved", "address", "open", "forwarded", "symmetric"];
 
-/// The pairs of the default tier: each router is on each side once, and each outcome occurs.
-const SAMPLE: [(&str, &str); 6] = [
+/// The pairs of the default tier: each router and each outcome occurs.
+const SAMPLE: [(&str, &str); 4] = [
     ("home", "symmetric"),
     ("symmetric", "moved"),
-    ("moved", "address"),
     ("address", "open"),
-    ("open", "forwarded"),
     ("forwarded", "home"),
 ];
 
@@ -47,8 +45,8 @@ const SAMPLE: [(&str, &str); 6] = [
 #[test]
 fn a_file_arrives_between_every_pair_of_routers() {
     let is_strict = |kind| ["home", "moved", "symmetric"].contains(&kind);
-    let all = ROUTERS.map(|one| ROUTERS.map(|other| (one, other)));
-    for pairs in sized(vec![SAMPLE], all.to_vec()) {
+    let all = ROUTERS.map(|one| ROUTERS.map(|other| (one, other)).to_vec());
+    for pairs in sized(vec![SAMPLE.to_vec()], all.to_vec()) {
         std::thread::scope(|scope| {
             for (one, other) in pairs {
                 let way = match is_strict(one) && is_strict(other) {
@@ -66,7 +64,7 @@ fn a_file_arrives_between_every_pair_of_routers() {
 /// One node enters the code, and another fetches from the same port. The sender is left with open
 /// sockets for the first, or with a dial to it.
 #[test]
-fn an_unfinished_punch_does_not_spoil_the_next_one() {
+fn an_unfinished_punch_does_not_spoil_the_next_one_in_long_tier() {
     let guesses = "ip daddr 192.88.99.1 udp length 9";
     let handshakes = "ip saddr 192.88.99.1 udp length > 1200";
     for dropped in [guesses, handshakes] {
@@ -77,19 +75,22 @@ fn an_unfinished_punch_does_not_spoil_the_next_one() {
 
 #[test]
 fn with_a_remembered_relay_the_code_alone_crosses_two_routers() {
-    for (way, router) in [("punched", "home"), ("relayed", "symmetric")] {
+    let cases = [("punched", "home"), ("relayed", "symmetric")];
+    for (way, router) in cases.into_iter().take(sized(1, cases.len())) {
         in_a_namespace("lan/routers.sh", &[way, router, router, "settings"]);
     }
 }
 
 #[test]
-fn a_remembered_relay_does_not_hide_a_sender_on_the_lan() {
+fn a_remembered_relay_does_not_hide_a_sender_on_the_lan_in_long_tier() {
     in_a_namespace("lan/settings.sh", &[]);
 }
 
 #[test]
 fn friends_behind_two_routers_chat_with_the_help_of_a_third() {
-    in_a_namespace("lan/routers.sh", &["chat", "home", "symmetric"]);
+    if test_support::is_long() {
+        in_a_namespace("lan/routers.sh", &["chat", "home", "symmetric"]);
+    }
     in_a_namespace("lan/routers.sh", &["chat", "symmetric", "symmetric"]);
 }
 
@@ -100,12 +101,12 @@ fn a_port_mapping_admits_peers_until_the_sharer_ends() {
 }
 
 #[test]
-fn a_relay_at_a_private_address_works_and_is_named_while_it_is_down() {
+fn a_relay_at_a_private_address_works_and_is_named_while_it_is_down_in_long_tier() {
     in_a_namespace("lan/relays.sh", &["private"]);
 }
 
 #[test]
-fn a_download_outlasts_a_restart_of_its_relay() {
+fn a_download_outlasts_a_restart_of_its_relay_in_long_tier() {
     in_a_namespace("lan/relays.sh", &["restart"]);
 }
 
@@ -220,6 +221,6 @@ fn a_host_firewall_and_a_denied_lan_are_named_by_share_get_chat_and_doctor() {
 }
 
 #[test]
-fn a_class_keeps_the_teachers_folder_for_three_weeks_through_crashes_and_firewalls() {
-    in_a_namespace("lan/class.sh", &sized(["3", "8192"], ["8", "204800"]));
+fn a_class_keeps_the_teachers_folder_for_three_weeks_through_crashes_and_firewalls_in_long_tier() {
+    in_a_namespace("lan/class.sh", &["8", "204800"]);
 }

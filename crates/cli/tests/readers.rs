@@ -64,8 +64,11 @@ fn four_programs_read_the_records_of_a_run_as_we_do() {
 #[test]
 fn networkx_and_graphviz_open_the_topology_and_duckdb_finds_the_same() {
     let home = Home::new();
+    let lab = std::fs::read_to_string(SCENARIO).unwrap();
+    // A sixth of the requests: `3 /s` becomes `30 /min`.
+    home.write("lab.toml", sized(lab.replace(" /s", "0 /min"), lab));
     home.run(&[
-        "sim", SCENARIO, "--peers", "60", "--seed", "5", "--out", "run",
+        "sim", "lab.toml", "--peers", "60", "--seed", "5", "--out", "run",
     ])
     .fine();
     let formats = ["graphml", "gexf", "json", "dot"];

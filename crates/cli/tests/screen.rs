@@ -113,7 +113,7 @@ fn a_closed_group_has_no_link() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_projector_keeps_the_code_and_counts_a_hundred_receivers() {
+fn a_projector_keeps_the_code_and_counts_a_hundred_receivers_in_long_tier() {
     in_a_namespace("browsers.py", &["projector"]);
 }
 

@@ -17,6 +17,7 @@ use peerglass_store::{
     BlockSource, Cid, Dag, DiskStore, HashKind, ImportOptions, Local, ReadError, cid_of,
 };
 use tempfile::TempDir;
+use test_support::sized;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::support::noise;
@@ -28,18 +29,19 @@ const LIMIT: Duration = Duration::from_secs(60);
 
 #[test]
 fn every_case_comes_out_over_tcp_as_in_the_simulator() {
-    run_cases(TCP);
+    run_cases(TCP, 1);
 }
 
 #[test]
 fn every_case_comes_out_over_quic_as_in_the_simulator() {
-    run_cases(QUIC);
+    run_cases(QUIC, sized(3, 1));
 }
 
-/// Runs all cases, so that one failure does not hide another.
-fn run_cases(listen: &str) {
+/// Runs every `stride`th case before it reports, so that one failure does not hide another.
+fn run_cases(listen: &str, stride: usize) {
     let failures: Vec<String> = CASES
         .iter()
+        .step_by(stride)
         .filter_map(|case| run(case, listen).err())
         .collect();
     assert!(
@@ -84,7 +86,9 @@ struct Peer {
 
 impl World {
     fn new(case: &Case) -> Result<Self, String> {
-        let content = noise(case.bytes as usize, "");
+        // The gate holds blocks back, so a fault also interrupts a smaller file.
+        let bytes = sized(case.bytes.min(16 << 20), case.bytes);
+        let content = noise(bytes as usize, "");
         let dag = Dag::of_reader(&mut &content[..], &ImportOptions::default()).map_err(text)?;
         let directory = tempfile::tempdir().map_err(text)?;
         let gate = Arc::new(Gate::default());

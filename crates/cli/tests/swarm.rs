@@ -79,7 +79,7 @@ fn the_receivers_of_a_code_for_a_folder_swarm() {
 }
 
 #[test]
-fn the_receivers_of_a_cid_from_a_daemon_swarm() {
+fn the_receivers_of_a_cid_from_a_daemon_swarm_in_long_tier() {
     let here = Home::new();
     here.file("file", 12 * MIB);
     let mut daemon = here.start(&[&["node", "--up=4M"], &ALONE[..]].concat());
@@ -93,7 +93,7 @@ fn the_receivers_of_a_cid_from_a_daemon_swarm() {
 }
 
 #[test]
-fn six_receivers_cost_the_sender_at_most_three_copies() {
+fn six_receivers_cost_the_sender_at_most_three_copies_in_long_tier() {
     let here = Home::new();
     let content = here.file("file", 12 * MIB);
     let (mut sender, shared) = here.share(&["file", "--up", "4M"]);

@@ -72,11 +72,12 @@ fn a_node_that_works_through_a_backlog_has_not_stopped_reading() {
 fn each_kind_of_flood_is_named() {
     let message = |dest, body| format!(r#"yes '{{"src":"n0","dest":"{dest}","body":'{body}'}}'"#);
     let long = r#"\"$(printf %060000d 0)\""#;
-    for (flood, why) in [
+    let floods = [
         ("cat /dev/zero".to_owned(), "has no line break"),
         (message("c0", "{}"), "replies to"),
         (message("n0", long), "wait for delivery"),
-    ] {
+    ];
+    for (flood, why) in floods.into_iter().step_by(test_support::sized(2, 1)) {
         let words = ["Node n0 floods its output", why, "last words"];
         fails(&script(&format!("{INIT}\n{flood}")), &words);
     }

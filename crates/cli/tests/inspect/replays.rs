@@ -54,7 +54,7 @@ fn a_frame_says_its_time_and_is_not_written_under_another_formats_name() {
 }
 
 #[test]
-fn a_frame_of_a_run_that_is_too_large_for_one_replay_has_its_own_window() {
+fn a_frame_of_a_run_that_is_too_large_for_one_replay_has_its_own_window_in_long_tier() {
     let home = Home::new();
     let lab = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/lookup.toml");
     // At this size an expectation of the lab is not met, so the exit code is not 0.

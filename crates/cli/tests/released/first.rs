@@ -90,8 +90,10 @@ fn the_two_stored_nodes_can_be_merged_as_they_were() {
 fn stored_scenarios_are_taken_and_run() {
     let home = Home::new();
     for (name, scenario) in RELEASE.ending("scenarios", ".toml") {
-        // It takes longer than all the others together.
-        if name == "first-look" && !test_support::is_long() {
+        // These take longer than all the others together.
+        if ["first-look", "popular-files", "bad-day"].contains(&&name[..])
+            && !test_support::is_long()
+        {
             continue;
         }
         home.run(&["sim", scenario.to_str().unwrap(), "--json"])

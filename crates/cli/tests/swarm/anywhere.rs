@@ -54,7 +54,7 @@ fn receivers_meet_with_the_flag() {
 }
 
 #[test]
-fn a_daemon_introduces_only_the_receivers_of_a_share_with_the_flag() {
+fn a_daemon_introduces_only_the_receivers_of_a_share_with_the_flag_in_long_tier() {
     if is_isolated() {
         let here = Home::new();
         let mut daemon = start(&here, &["node", "--up=4M"]);
