@@ -34,7 +34,7 @@ fn inputs(target: &str) -> Vec<(PathBuf, Vec<u8>)> {
 fn around(bytes: &[u8], mut feed: impl FnMut(&[u8])) {
     feed(bytes);
     // Longer inputs are mutated at intervals only, so that the whole corpus takes seconds.
-    let dense = sized(48, 512);
+    let dense = sized(16, 512);
     for at in (0..bytes.len()).step_by(1 + bytes.len() / dense) {
         feed(&bytes[..at]);
         let mut changed = bytes.to_vec();
@@ -136,7 +136,7 @@ fn decoders_hold_against_the_corpus_and_everything_near_it() {
 fn decoders_hold_against_random_mutations_of_the_corpus() {
     for (name, feed) in TARGETS {
         let corpus = inputs(name);
-        for seed in seeds(0..1000) {
+        for seed in seeds(0..sized(250, 1000)) {
             let input = mutated(&corpus, &mut Rng::new(seed));
             let held = std::panic::catch_unwind(|| feed(&input));
             assert!(

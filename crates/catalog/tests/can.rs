@@ -9,7 +9,10 @@ use crate::support::{Figures, claim, hunt, parse, refuses, run_variants};
 
 #[test]
 fn the_hops_on_an_even_grid_agree_with_theory() {
-    for (peers, dimensions) in [(1024, 2), (64, 3)] {
+    for (peers, dimensions) in [(64, 3), (1024, 2)]
+        .into_iter()
+        .take(test_support::sized(1, 2))
+    {
         let text = format!(
             "protocol = 'can'\npeers = {peers}\nduration = '30 s'\njoin.within = '20 s'
             network.latency = {{ kind = 'constant', mean = '1 ms' }}

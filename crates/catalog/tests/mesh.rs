@@ -32,7 +32,7 @@ fn a_small_mtu_costs_airtime_and_loses_nothing() {
 }
 
 #[test]
-fn every_message_arrives_once_among_50_peers_that_lose_a_fifth() {
+fn every_message_arrives_once_among_50_peers_that_lose_a_fifth_in_long_tier() {
     let scenario = parse(
         "protocol = 'mesh'\npeers = 50\nduration = '120 s'\nnetwork.loss = 0.2
         mesh.radio = { side = '90 m', speed = '0 m/s', links = 3 }

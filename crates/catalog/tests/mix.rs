@@ -27,7 +27,7 @@ const PSI_3: f64 = 0.922_784_335_098_467;
 const ERLANG_MEDIAN: f64 = 2.674_060_313_723_561;
 
 #[test]
-fn the_figures_agree_with_theory() {
+fn the_figures_agree_with_theory_in_long_tier() {
     // Every packet costs real cryptography, so the short test has few, and wide intervals.
     let (count, seconds, slack) = sized((10, 28, 5.0), (30, 60, 1.0));
     // Λ = 6 × (1/1 s + 1/3 s) = 8/s, of which 4/s are messages; μ = 1/s; w = 2.
@@ -102,7 +102,7 @@ fn without_clients_nothing_is_sent() {
 }
 
 #[test]
-fn the_lab_shows_what_it_says() {
+fn the_lab_shows_what_it_says_in_long_tier() {
     let experiment = Experiment::load_about(&lab("mixnet"), peerglass_catalog::protocols());
     for variant in experiment.unwrap().variants {
         if is_long() || variant.name == "no cover" {

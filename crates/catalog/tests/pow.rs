@@ -22,7 +22,7 @@ fn cases<T>(cases: [T; 3]) -> impl Iterator<Item = T> {
 
 /// A miner sees its own blocks at once, which with 100 miners saves 1 % of the stale blocks.
 #[test]
-fn the_stale_blocks_agree_with_theory() {
+fn the_stale_blocks_agree_with_theory_in_long_tier() {
     let theory = ("stale blocks", 0.5, "λΔ/(1 + λΔ)", "many small miners");
     let runs = runs(100, 300, "1 s", "");
     claim(&runs, "measures.stale", theory, Tolerance::Within(0.05));
@@ -47,7 +47,7 @@ fn the_revenues_of_selfish_mining_agree_with_theory() {
 }
 
 #[test]
-fn the_double_spends_agree_with_theory() {
+fn the_double_spends_agree_with_theory_in_long_tier() {
     for (q, z) in cases([(0.3_f64, 5), (0.3, 2), (0.1, 1)]) {
         let p = 1.0 - q;
         let mut ways = 1.0;

@@ -382,7 +382,9 @@ fn verdicts_agree_with_adya_at_every_level() {
                 assert!(weaker.iter().all(|it| valid.contains(it)), "{level} {seed}");
             }
             // `adya` is slow, so the further levels get only some of the histories.
-            for level in levels().filter(|it| seed < 25 && !datatype.consistencies().contains(it)) {
+            for level in levels().filter(|it| {
+                seed < test_support::sized(5, 25) && !datatype.consistencies().contains(it)
+            }) {
                 let expected = adya_accepts(datatype, &lines, level);
                 // `adya` looks for neither fractured reads nor G-single alone, and knows less of
                 // the order of registers.
@@ -393,6 +395,9 @@ fn verdicts_agree_with_adya_at_every_level() {
                 assert!(agrees, "{datatype} {level} {seed}\n{lines}");
             }
             strongest.insert(holding);
+            if seed >= 40 && (1..=5).all(|it| strongest.contains(&it)) && !test_support::is_long() {
+                break;
+            }
         }
         assert!(
             strongest.is_superset(&[1, 2, 3, 4, 5].into()),

@@ -47,8 +47,8 @@
 //!   hops  =  (log2 N − log2 k) / (log2 k + 1.333) + 1        k = 20:  2.0 at N = 1,000   2.6 at 10,000   3.8 at 1,000,000
 //! ```
 //!
-//! The test `a_lookup_takes_the_hops_that_theory_says` measures this in a network of this crate's
-//! peers.
+//! The test `a_lookup_takes_the_hops_that_theory_says_in_long_tier` measures this in a network of
+//! this crate's peers.
 //!
 //! # Example
 //!

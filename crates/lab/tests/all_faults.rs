@@ -86,6 +86,13 @@ fn everything_that_a_scenario_asks_for_happens() {
 
 #[test]
 fn one_thread_and_several_come_to_the_same_and_so_does_recording() {
+    let scenario = || {
+        if test_support::is_long() {
+            scenario()
+        } else {
+            scenario().with_peers(60)
+        }
+    };
     let summary_on = |threads| {
         let mut run = Run::new(scenario().on_all_threads(), 2, Off).expect("the lab can be run");
         run.run_on(threads, |_| {});

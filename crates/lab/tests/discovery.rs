@@ -359,7 +359,7 @@ fn all_protocols_get_the_same_operations_at_the_same_peers() {
         (recorded.announced, recorded.finds, recorded.lives)
     };
     let first = asked(PROTOCOLS[0].0);
-    for (protocol, _) in &PROTOCOLS[1..] {
+    for (protocol, _) in &PROTOCOLS[1..sized(3, PROTOCOLS.len())] {
         assert!(asked(protocol) == first, "{protocol}");
     }
 }
@@ -428,7 +428,7 @@ fn of(found: &Comparison, session: &str, measure: &str, variant: &str) -> f64 {
 }
 
 #[test]
-fn the_lab_shows_what_its_lesson_says() {
+fn the_lab_shows_what_its_lesson_says_in_long_tier() {
     let mut lab = lab("", "");
     let ways = ["tracker", "flood", "ring", "walk", "lan", "kademlia"];
     lab.variants
@@ -464,7 +464,7 @@ fn the_lab_shows_what_its_lesson_says() {
 }
 
 #[test]
-fn rings_and_walks_gain_by_what_many_have_and_a_flood_does_not() {
+fn rings_and_walks_gain_by_what_many_have_and_a_flood_does_not_in_long_tier() {
     let ways = ["ring", "walk", "flood"];
     let compared = |mut lab: Experiment| {
         lab.variants

@@ -13,6 +13,17 @@ fn lab(runs: u32) -> Experiment {
     lab.with_runs(runs)
 }
 
+/// Returns the lab with two runs, and with few peers in the default tier.
+fn small_lab() -> Experiment {
+    let mut lab = lab(2);
+    if !is_long() {
+        for variant in &mut lab.variants {
+            variant.scenario = variant.scenario.clone().with_peers(40);
+        }
+    }
+    lab
+}
+
 fn run(lab: &Experiment, shard: &str, done: Vec<Row>) -> (Vec<Row>, usize) {
     let options = Options {
         threads: 2,
@@ -29,7 +40,7 @@ fn run(lab: &Experiment, shard: &str, done: Vec<Row>) -> (Vec<Row>, usize) {
 }
 
 #[test]
-fn asking_one_at_a_time_is_slower_and_asking_many_costs_more() {
+fn asking_one_at_a_time_is_slower_and_asking_many_costs_more_in_long_tier() {
     let mut lab = lab(5);
     let first = lab.variants[0].setting.clone();
     lab.variants.retain(|it| is_long() || it.setting == first);
@@ -51,12 +62,7 @@ fn asking_one_at_a_time_is_slower_and_asking_many_costs_more() {
 
 #[test]
 fn parts_give_the_rows_of_the_whole_and_nothing_is_run_twice() {
-    let mut lab = lab(2);
-    if !is_long() {
-        for variant in &mut lab.variants {
-            variant.scenario = variant.scenario.clone().with_peers(40);
-        }
-    }
+    let lab = small_lab();
     let (whole, new) = run(&lab, "1/1", Vec::new());
     assert_eq!((whole.len(), new), (12, 12));
     let (mut parts, _) = run(&lab, "1/2", Vec::new());
@@ -67,7 +73,7 @@ fn parts_give_the_rows_of_the_whole_and_nothing_is_run_twice() {
 
 #[test]
 fn runs_of_two_versions_are_not_compared() {
-    let lab = lab(2);
+    let lab = small_lab();
     let (mut rows, _) = run(&lab, "1/1", Vec::new());
     rows[1].engine = "0.0.1".to_owned();
     let error = lab.judge(&rows).unwrap_err().to_string();

@@ -31,15 +31,21 @@ fn variants(file: &Path) -> Vec<(String, Scenario)> {
 /// Runs a lab and checks its expectations.
 #[track_caller]
 fn shows_what_it_says(lab: &str) {
-    shows_with(lab, u32::MAX);
+    shows_with(lab, u32::MAX, usize::MAX);
 }
 
-/// Does the same with at most `peers` peers.
+/// Does the same for a costly lab, of which the default tier runs only the last variant.
 #[track_caller]
-fn shows_with(lab: &str, peers: u32) {
+fn shows_in_sample(lab: &str) {
+    shows_with(lab, u32::MAX, test_support::sized(1, usize::MAX));
+}
+
+/// Does the same with at most `peers` peers, for the last `count` variants.
+#[track_caller]
+fn shows_with(lab: &str, peers: u32, count: usize) {
     let file = folder().join(lab).with_extension("toml");
     let mut unmet = Vec::new();
-    for (name, scenario) in variants(&file) {
+    for (name, scenario) in variants(&file).into_iter().rev().take(count) {
         let peers = peers.min(scenario.peers);
         let scenario = scenario.with_peers(peers);
         let seed = scenario.seed;
@@ -72,7 +78,7 @@ fn loss() {
 
 #[test]
 fn flooding() {
-    shows_what_it_says("flooding");
+    shows_in_sample("flooding");
 }
 
 #[test]
@@ -87,27 +93,27 @@ fn nats() {
 
 #[test]
 fn eclipse() {
-    shows_what_it_says("eclipse");
+    shows_in_sample("eclipse");
 }
 
 #[test]
 fn free_riders() {
-    shows_what_it_says("free-riders");
+    shows_in_sample("free-riders");
 }
 
 #[test]
 fn small_worlds() {
-    shows_what_it_says("small-worlds");
+    shows_in_sample("small-worlds");
 }
 
 #[test]
 fn rarest_first() {
-    shows_what_it_says("rarest-first");
+    shows_in_sample("rarest-first");
 }
 
 #[test]
 fn first_look() {
-    shows_with("first-look", 200);
+    shows_with("first-look", 200, usize::MAX);
 }
 
 #[test]
@@ -117,22 +123,22 @@ fn joining() {
 
 #[test]
 fn how_many_at_once() {
-    shows_what_it_says("how-many-at-once");
+    shows_in_sample("how-many-at-once");
 }
 
 #[test]
 fn churn() {
-    shows_what_it_says("churn");
+    shows_in_sample("churn");
 }
 
 #[test]
 fn partition() {
-    shows_what_it_says("partition");
+    shows_in_sample("partition");
 }
 
 #[test]
 fn sybils() {
-    shows_what_it_says("sybils");
+    shows_in_sample("sybils");
 }
 
 #[test]

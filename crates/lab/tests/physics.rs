@@ -189,7 +189,7 @@ fn deliveries(records: &[Record]) -> Vec<Delivery> {
 
 #[test]
 fn without_faults_every_download_finishes_above_its_bound_and_with_few_duplicates() {
-    for case in (0..sized(40, 1000)).map(|seed| Case::new(seed, false)) {
+    for case in (0..sized(10, 1000)).map(|seed| Case::new(seed, false)) {
         let (summary, records) = case.run();
         let deliveries = deliveries(&records);
         case.check_capacity(&deliveries);
@@ -212,7 +212,7 @@ fn without_faults_every_download_finishes_above_its_bound_and_with_few_duplicate
 #[test]
 fn under_faults_no_link_is_overloaded_and_no_byte_leaves_a_peer_that_is_down() {
     let mut interrupted = 0;
-    for case in seeds(0..sized(40, 1000)).map(|seed| Case::new(seed, true)) {
+    for case in seeds(0..sized(20, 1000)).map(|seed| Case::new(seed, true)) {
         let (summary, records) = case.run();
         let deliveries = deliveries(&records);
         case.check_capacity(&deliveries);

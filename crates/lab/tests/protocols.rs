@@ -62,7 +62,7 @@ fn a_crash_before_measurement_is_no_false_positive() {
 /// When 200 peers join within five seconds, many have only contacts that are just as new.
 #[test]
 fn two_hundred_newcomers_become_one_group() {
-    for seed in [1, 4] {
+    for seed in [1, 4].into_iter().take(test_support::sized(1, 2)) {
         let (report, _) = lab("who-is-there", seed, ("peers = 50", "peers = 200"));
         assert_eq!(count(&report, "right_views"), 195, "{report}");
     }
@@ -91,7 +91,7 @@ fn servers_that_come_back_without_their_disk_lose_what_was_committed() {
 }
 
 #[test]
-fn messages_arrive_once_though_half_of_all_programs_are_killed() {
+fn messages_arrive_once_though_half_of_all_programs_are_killed_in_long_tier() {
     let (report, violation) = lab("messages", 1, AS_IT_IS);
     assert_eq!(violation, None);
     assert!(count(&report, "arrived") > 800, "{report}");

@@ -222,7 +222,7 @@ fn new_blocks_do_not_wait_at_members_with_slow_uplinks() {
 }
 
 #[test]
-fn new_blocks_do_not_wait_at_newcomers_whose_uplinks_are_unknown() {
+fn new_blocks_do_not_wait_at_newcomers_whose_uplinks_are_unknown_in_long_tier() {
     let swarm = Swarm {
         up: 4.0,
         seconds_apart: 1.0,
@@ -356,7 +356,7 @@ fn pauses_and_slow_drivers_make_no_honest_peer_an_offender() {
         };
         let paused = (0..20).fold(swarm.clone(), pause);
         let slowed = swarm.with("0..4", 0.0, "kind = 'slow'\neach = '2 ms'");
-        for seed in seeds(0..sized(2, 20)) {
+        for seed in seeds(0..sized(1, 20)) {
             assert_eq!(
                 (paused.run(seed).whole, slowed.run(seed).whole),
                 (5, 5),
@@ -380,7 +380,7 @@ fn a_swarm_of_slow_receivers_is_about_as_fast_as_the_sender_alone() {
         (8, 16.0, 100.0, 10.0, 1.0, 1.25),
         (4, 48.0, 1000.0, 50.0, 10.0, 1.3),
     ];
-    for (receivers, mib, sender, down, up, most) in cases {
+    for (receivers, mib, sender, down, up, most) in cases.into_iter().step_by(sized(4, 1)) {
         for round_trip_ms in [1.0, 50.0] {
             let swarm = Swarm {
                 mib,

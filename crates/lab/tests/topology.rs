@@ -121,7 +121,7 @@ fn the_recorded_topology_is_exact_under_crashes() {
 
 #[test]
 fn the_recorded_topology_is_exact_under_every_kind_of_fault() {
-    for seed in test_support::seeds(0..4) {
+    for seed in test_support::seeds(0..test_support::sized(1, 4)) {
         println!("seed {seed}");
         assert!(compare("bad-day.toml", 60, seed) > 5_000);
     }

@@ -95,7 +95,7 @@ fn a_peer_sends_two_messages_a_period_whatever_the_size_of_the_group() {
 /// The time to the first suspicion, in periods that begin with the crash: 1/(1 - 1/e) on average
 /// (section 3.1 of the paper). With 200 crashes the standard error is 0.07.
 #[test]
-fn a_crash_is_suspected_after_one_and_a_half_periods_on_average() {
+fn a_crash_is_suspected_after_one_and_a_half_periods_on_average_in_long_tier() {
     let crashes = 200;
     let mut periods = 0;
     for seed in 0..crashes {
@@ -184,7 +184,7 @@ fn the_membership_list_is_bounded() {
 
 /// Piggybacking alone would take ten minutes to spread all these joins.
 #[test]
-fn hundreds_of_simultaneous_joins_converge_without_evictions() {
+fn hundreds_of_simultaneous_joins_converge_without_evictions_in_long_tier() {
     let mut sim = world(0, 1, 0.05, Config::default());
     for newcomer in 0..400 {
         let at = Time::from_millis(50 * newcomer);
@@ -291,7 +291,7 @@ impl Host<Swim> for Follower {
 /// One message in five is lost, so some newcomers get a request before they have a list.
 #[test]
 fn newcomers_never_make_a_group_of_their_own() {
-    for seed in 0..10 {
+    for seed in 0..test_support::sized(3, 10) {
         let network = Network {
             loss: Loss::Bernoulli(0.2),
             detection: Detection::Never,

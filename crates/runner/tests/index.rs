@@ -35,7 +35,7 @@ fn every_protocol_reads_the_same_under_faults_and_at_every_capture() {
 }
 
 #[test]
-fn the_labs_read_the_same() {
+fn the_labs_read_the_same_in_long_tier() {
     let labs = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs")).unwrap();
     let mut labs = Vec::from_iter(labs.map(|entry| entry.unwrap().path()));
     labs.sort();
@@ -121,7 +121,7 @@ fn a_damaged_index_changes_no_result() {
     let path = dir.path().join("index/000001.index");
     let whole = fs::read(&path).unwrap();
     // The footer, and samples of the parts.
-    for at in (0..whole.len()).filter(|at| at % 37 == 0 || at + 72 >= whole.len()) {
+    for at in (0..whole.len()).filter(|at| at % sized(185, 37) == 0 || at + 72 >= whole.len()) {
         let mut damaged = whole.clone();
         damaged[at] ^= 1 << (at % 8);
         fs::write(&path, damaged).unwrap();

@@ -20,7 +20,7 @@ fn the_estimate_is_within_a_factor_of_four() {
         let file = format!("{}/../../labs/{name}.toml", env!("CARGO_MANIFEST_DIR"));
         Scenario::load_about(file.as_ref(), peerglass_catalog::protocols()).unwrap()
     });
-    for scenario in large.iter().chain(&long) {
+    for scenario in large.iter().chain(&long).step_by(test_support::sized(3, 1)) {
         let repeatable = Repeatable::new(scenario, 1, Capture::Full).unwrap();
         let mut run = repeatable.unwrap().start(Focus::All).unwrap();
         run.advance(Off, 50_000, Time::MAX);

@@ -17,7 +17,7 @@ const WITHOUT_CHECKPOINTS: [&str; 2] = ["mesh", "mix"];
 
 #[test]
 fn every_protocol_repeats_its_records_under_faults() {
-    for (scenario, capture) in cases(test_support::seeds(SEEDS), 4, 1) {
+    for (scenario, capture) in cases(test_support::seeds(SEEDS), 2, 1) {
         let repeatable = Repeatable::new(&scenario, scenario.seed, capture)
             .unwrap()
             .unwrap();

@@ -27,14 +27,14 @@ fn views_are_equal_for_every_protocol_under_faults() {
             .as_ref()
             .is_some_and(|it| it.name() == "mesh");
         if is_long() || scenario.seed < seeds.start + 3 || is_mesh {
-            compare(&scenario, capture, 3);
+            compare(&scenario, capture, sized(1, 3));
         }
     }
 }
 
 /// The other scenarios fit into one segment of a stored index, and are smaller than a checkpoint.
 #[test]
-fn views_are_equal_in_a_larger_run() {
+fn views_are_equal_in_a_larger_run_in_long_tier() {
     let most = 8;
     let byzantine = false;
     let scenario = Drawing { most, byzantine }.draw(&small("files", 130, ""), 1);
@@ -49,7 +49,7 @@ const WITHOUT_LOG: [&str; 5] = ["chord", "recursive", "cyclon", "mesh", "mix"];
 fn the_log_of_the_first_run_gives_the_topology_of_all_records() {
     // A scenario with `[watch]` has no log.
     for (scenario, _) in
-        cases(test_support::seeds(SEEDS), 2, 1).filter(|(scenario, _)| scenario.watch.is_none())
+        cases(test_support::seeds(SEEDS), 1, 1).filter(|(scenario, _)| scenario.watch.is_none())
     {
         let (_, log, _) = simulate(&scenario, Capture::Full);
         let log = log.map(|it| it.topology);
@@ -95,7 +95,10 @@ fn graph(mut topology: Topology, time: Time) -> (String, Vec<Traffic>) {
 fn an_operation_has_the_same_text_from_a_checkpoint_as_from_all_records() {
     let mut shortened = 0;
     // A scenario with `[watch]` has no log, and so repeats its peer from the start.
-    for (scenario, capture) in cases(test_support::seeds(SEEDS), 2, 1) {
+    for (done, (scenario, capture)) in cases(test_support::seeds(SEEDS), 2, 1).enumerate() {
+        if !is_long() && shortened > 20 && done >= peerglass_catalog::protocols().len() {
+            break;
+        }
         let mut unwatched = scenario.clone();
         unwatched.watch = None;
         shortened += compare_walks(&unwatched, Capture::Full, sized(6, 20));

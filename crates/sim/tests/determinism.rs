@@ -201,7 +201,7 @@ fn a_summary_holds_the_same_records_without_steps_and_contents() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(test_support::sized(8, 24)))]
 
     #[test]
     fn stepping_pausing_and_running_through_are_one_run(seed: u64, pauses in proptest::collection::vec(0u64..400, 0..6), steps in 0usize..300) {

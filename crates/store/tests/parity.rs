@@ -107,7 +107,7 @@ fn spare_shards(store: &Path) -> Vec<PathBuf> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(8))]
+    #![proptest_config(ProptestConfig::with_cases(test_support::sized(4, 8)))]
     #[test]
     fn any_4_of_36_shards_may_be_lost_and_5_are_refused(
         lost in proptest::sample::subsequence((0..36).collect::<Vec<usize>>(), 4..=5),

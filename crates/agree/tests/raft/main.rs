@@ -141,7 +141,7 @@ fn a_full_log_of_an_earlier_term_is_committed_once_a_majority_is_back() {
 #[test]
 fn random_faults_violate_none_of_the_five_properties() {
     let mut longest = 0;
-    for seed in test_support::seeds(0..SEEDS) {
+    for seed in test_support::seeds(0..test_support::sized(12, SEEDS)) {
         let (mut sim, outcome) = run_with_faults::<Raft>(seed);
         assert_eq!(outcome, Ok(()), "seed {seed}");
         let leader = leader(&sim).unwrap();
@@ -161,7 +161,7 @@ fn random_faults_violate_none_of_the_five_properties() {
 #[test]
 fn the_same_faults_expose_a_server_that_forgets_its_vote() {
     let broken = (0..SEEDS).filter(|seed| run_with_faults::<Forgetful>(*seed).1.is_err());
-    assert!(broken.count() > 1);
+    assert!(broken.take(test_support::sized(2, usize::MAX)).count() > 1);
 }
 
 /// Returns the steps with this name, each with its server, the peer concerned, and the reason.

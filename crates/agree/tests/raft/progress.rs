@@ -60,7 +60,7 @@ fn a_leader_that_can_send_but_not_receive_stops_all_progress() {
 }
 
 #[test]
-fn with_check_quorum_and_pre_vote_the_search_finds_nothing() {
+fn with_check_quorum_and_pre_vote_the_search_finds_nothing_in_long_tier() {
     let server = Raft::default().with_check_quorum(true).with_pre_vote(true);
     for (size, runs) in [(3, 3000), (4, 300), (5, 300)] {
         let found = search(server.clone(), size, 1, runs);

@@ -26,7 +26,7 @@ fn two_peers_discover_each_other_and_deliver_a_message() {
 /// is reported as delivered before it is.
 #[test]
 fn messages_arrive_once_and_in_order_despite_loss_and_crashes() {
-    for seed in test_support::seeds(0..8) {
+    for seed in test_support::seeds(0..test_support::sized(2, 8)) {
         let mut sim = world(3, seed, 0.4, 0.1);
         let mut rng = Rng::new(seed);
         run(&mut sim, 120);

@@ -91,7 +91,7 @@ fn random_command(rng: &mut Rng, number: u64) -> Command {
 
 #[test]
 fn among_random_commands_a_message_reaches_one_person_once() {
-    for seed in seeds(0..sized(2, 6)) {
+    for seed in seeds(0..sized(1, 6)) {
         let config = Config {
             patience: Duration::from_secs(300),
             members: 2,

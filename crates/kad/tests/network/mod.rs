@@ -82,7 +82,7 @@ fn aminos_shorter_lookup_finds_nearly_all_of_the_closest() {
 }
 
 #[test]
-fn a_lookup_takes_the_hops_that_theory_says() {
+fn a_lookup_takes_the_hops_that_theory_says_in_long_tier() {
     // (log2 N - log2 k) / (log2 k + 1.333) + 1 = 1.997 at N = 1,000, k = 20 (reference theory
     // section 3, checked there by Monte Carlo: 1.93). Its assumptions: one path, tables full of
     // random members.

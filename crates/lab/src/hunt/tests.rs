@@ -18,7 +18,7 @@ fn a_seed_draws_the_same_sensible_plan_every_time() {
     let scenario = scenario("");
     let mut kinds = std::collections::BTreeSet::new();
     let mut most = 0;
-    for seed in test_support::seeds(0..300) {
+    for seed in test_support::seeds(0..test_support::sized(150, 300)) {
         let drawn = Drawing {
             most: 6,
             byzantine: false,
@@ -378,7 +378,8 @@ fn a_shrunk_case_is_saved_as_it_was_run() {
         most: 6,
         byzantine: true,
     };
-    let drawn = test_support::seeds(0..40).map(|seed| drawing.draw(&scenario(""), seed));
+    let drawn = test_support::seeds(0..test_support::sized(10, 40))
+        .map(|seed| drawing.draw(&scenario(""), seed));
     let written = [
         "bad-day",
         "popular-files",
@@ -399,5 +400,5 @@ fn a_shrunk_case_is_saved_as_it_was_run() {
             tried += 1;
         }
     }
-    assert!(tried > 1000, "{tried}");
+    assert!(tried > test_support::sized(200, 1000), "{tried}");
 }

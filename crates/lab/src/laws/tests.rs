@@ -48,7 +48,7 @@ fn broken(scenario: &Scenario, seed: u64, laws: &str) -> Option<Violation> {
 #[test]
 fn all_laws_hold_under_random_faults() {
     let scenario = scenario(&format!("[kademlia]\nk = 8\n{VALUES}"));
-    for seed in seeds(0..40) {
+    for seed in seeds(0..sized(12, 40)) {
         let drawn = Drawing {
             most: 8,
             byzantine: seed % 4 == 0,
@@ -64,7 +64,7 @@ fn all_laws_hold_under_random_faults() {
 }
 
 #[test]
-fn all_laws_hold_under_every_kind_of_fault() {
+fn all_laws_hold_under_every_kind_of_fault_in_long_tier() {
     let all_faults =
         Scenario::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs/bad-day.toml"))
             .unwrap();

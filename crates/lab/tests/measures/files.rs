@@ -83,6 +83,9 @@ fn the_summary_of_files_says_what_the_records_say() {
         check_lookups(&recorded);
         check_fetches(&recorded);
         stale += check_values(&recorded);
+        if stale > 0.0 && !test_support::is_long() {
+            break;
+        }
     }
     assert!(stale > 0.0, "some of what was found is old");
 }

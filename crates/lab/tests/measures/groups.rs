@@ -96,6 +96,9 @@ fn the_summary_of_swim_matches_its_events() {
         ]);
         wrong_in_all += wrong;
         right_in_all += right;
+        if wrong_in_all > 0.0 && right_in_all > 0.0 && !test_support::is_long() {
+            break;
+        }
     }
     assert!(wrong_in_all > 0.0 && right_in_all > 0.0, "both happen");
 }
@@ -120,7 +123,7 @@ count = 400
 
 #[test]
 fn the_summary_of_raft_matches_its_events() {
-    for seed in 1..4 {
+    for seed in 1..test_support::sized(2, 4) {
         let recorded = RunRecords::of(RAFT, seed);
         let from = Time::ZERO + Duration::from_secs(20);
         // The leaders in the order of their terms, which is chronological.

@@ -41,7 +41,7 @@ const SWARMS: [(&str, f64, f64); 3] = [
 const GAMMA: [f64; 3] = [3.853_359, 5.575_400, 1.538_449];
 
 #[test]
-fn weibull_sessions_have_the_published_means_and_medians() {
+fn weibull_sessions_have_the_published_means_and_medians_in_long_tier() {
     for ((swarm, shape, scale), gamma) in SWARMS.into_iter().zip(GAMMA) {
         let sessions = Distribution::Weibull(shape, scale);
         let samples = |seed| -> Vec<f64> {

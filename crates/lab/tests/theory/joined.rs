@@ -99,7 +99,7 @@ fn batch_means(peers: u32) -> Vec<f64> {
 }
 
 #[test]
-fn a_lookup_among_1_000_peers_that_joined_takes_nearly_the_hops_of_theory() {
+fn a_lookup_among_1_000_peers_that_joined_takes_nearly_the_hops_of_theory_in_long_tier() {
     let means = if is_long() {
         (1..=10).map(|seed| mean(&hops(seed, 1_000, 200))).collect()
     } else {
@@ -109,7 +109,7 @@ fn a_lookup_among_1_000_peers_that_joined_takes_nearly_the_hops_of_theory() {
 }
 
 #[test]
-fn a_lookup_among_more_peers_that_joined_takes_nearly_the_hops_of_theory() {
+fn a_lookup_among_more_peers_that_joined_takes_nearly_the_hops_of_theory_in_long_tier() {
     // 2.04 is interpolated in log N between the values for 1,000 and 10,000 peers.
     let (peers, theory) = sized((1_500, 2.04), (10_000, 2.54));
     compare(peers, &batch_means(peers), theory);

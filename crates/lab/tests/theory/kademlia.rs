@@ -150,7 +150,7 @@ fn a_lookup_with_one_contact_a_bucket_takes_the_hops_of_the_recursion() {
 }
 
 #[test]
-fn a_lookup_with_twenty_contacts_a_bucket_takes_the_hops_of_the_checked_table() {
+fn a_lookup_with_twenty_contacts_a_bucket_takes_the_hops_of_the_checked_table_in_long_tier() {
     for (peers, theory) in sizes().zip([1.93, 2.54, 3.10]) {
         let (n, k) = (f64::from(peers), 20f64);
         let formula = (n.log2() - k.log2()) / (k.log2() + 1.333) + 1.0;

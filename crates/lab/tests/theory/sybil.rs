@@ -60,7 +60,7 @@ fn captured(networks: &[Vec<Lookup>], k: usize, f: f64) -> Interval {
 }
 
 #[test]
-fn all_closest_peers_are_sybils_as_often_as_chance_says() {
+fn all_closest_peers_are_sybils_as_often_as_chance_says_in_long_tier() {
     let mut by_k = BTreeMap::new();
     // The rarer a capture, the less exactly it is counted: some 350 of 6,000 lookups leave a fifth
     // of it on each side.

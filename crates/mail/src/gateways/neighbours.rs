@@ -341,7 +341,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(32))]
+        #![proptest_config(ProptestConfig::with_cases(test_support::sized(8, 32)))]
 
         #[test]
         fn a_shortest_path_between_any_two_members_leads_through_chosen_gateways(

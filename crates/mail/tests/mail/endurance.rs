@@ -29,7 +29,7 @@ fn over_ten_weeks_of_faults_messages_arrive_once_and_in_order_and_leave_only_ran
             world.add(peer, other, peer == 2 || other == 2);
         }
         let mut sent = 0;
-        for _ in 0..ROUNDS {
+        for _ in 0..sized(ROUNDS / 2, ROUNDS) {
             let victim = rng.below(3) as u32;
             burst(&mut world, &mut rng, &mut sent);
             world.crash(victim);

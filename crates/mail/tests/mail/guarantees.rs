@@ -21,7 +21,7 @@ fn a_message_is_delivered() {
 /// Checks all guarantees on a network that loses 40 % of the packets and duplicates 10 %.
 #[test]
 fn messages_arrive_once_and_in_order_despite_loss() {
-    for seed in test_support::seeds(0..6) {
+    for seed in test_support::seeds(0..test_support::sized(2, 6)) {
         let mut world = world(3, seed, 0.4, 0.1);
         let mut rng = Rng::new(seed);
         for number in 0..40 {

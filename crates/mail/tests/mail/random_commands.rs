@@ -51,7 +51,7 @@ fn random_command(world: &mut World, rng: &mut Rng) {
 
 #[test]
 fn under_random_commands_a_message_reaches_one_peer_once() {
-    for seed in test_support::seeds(0..8) {
+    for seed in test_support::seeds(0..test_support::sized(2, 8)) {
         let mut world = world(3, seed, 0.2, 0.1);
         let mut rng = Rng::new(seed);
         for _ in 0..300 {

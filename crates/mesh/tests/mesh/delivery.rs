@@ -73,7 +73,7 @@ fn lossy_mesh(seed: u64) {
 
 #[test]
 fn among_50_peers_with_20_percent_loss_every_message_arrives_once() {
-    test_support::seeds(0..2).for_each(lossy_mesh);
+    test_support::seeds(0..test_support::sized(1, 2)).for_each(lossy_mesh);
 }
 
 #[test]

@@ -200,7 +200,7 @@ fn gateways_take_over_within_half_a_minute_from_a_link_that_fails_silently() {
         let news = world.run(members[2].subscribe("news")).unwrap().unwrap();
         world.run_for(SECOND * 70);
         world.drop_if(|packet| packet.from != "0" && packet.to != "0");
-        for second in 0..300 {
+        for second in 0..sized(90, 300) {
             let mut publication = Publication::new("news", second.to_string());
             if is_transient {
                 publication = publication.transient();

@@ -86,10 +86,11 @@ fn assert_truthful(bed: &Bed, results: &[(String, Result<String, ServiceError>)]
     }
 }
 
-/// `PEERGLASS_KILLS` raises the number of crashes from about 30.
+/// `PEERGLASS_KILLS` raises the number of crashes from about 8, or 30 in the long tier.
 #[test]
 fn nothing_runs_twice_under_loss_duplication_crashes_retries_and_replay() {
-    let kills = std::env::var("PEERGLASS_KILLS").map_or(30, |it| it.parse().unwrap());
+    let kills = std::env::var("PEERGLASS_KILLS")
+        .map_or(test_support::sized(8, 30), |it| it.parse().unwrap());
     let mut killed = 0;
     let mut seed = 0;
     while killed < kills {

@@ -130,10 +130,14 @@ fn when_a_publisher_is_drained_each_stored_publication_is_delivered_or_counted()
         Expiry,
         Removal,
     ];
-    for options in [durable(), member().durable("all"), worker(2)] {
+    for (turn, options) in [durable(), member().durable("all"), worker(2)]
+        .into_iter()
+        .enumerate()
+    {
         for names in [&["a"][..], &["a", "b", "c"]] {
             for size in sized(&[100, 17_000][..], &[100, 17_000, 262_000]) {
-                for fault in faults {
+                // In the default tier, each kind of subscription gets a third of the faults.
+                for fault in faults.into_iter().skip(sized(turn, 0)).step_by(sized(3, 1)) {
                     check_account(&options, names, *size, fault);
                 }
             }

@@ -134,7 +134,7 @@ impl Poisoning {
 #[test]
 fn only_the_job_that_kills_its_workers_becomes_a_dead_letter() {
     for seed in seeds(0..sized(1, 10)) {
-        for case in Poisoning::all() {
+        for case in Poisoning::all().into_iter().step_by(sized(5, 1)) {
             let (dead, work) = case.run(seed);
             assert_eq!(dead, ["poison"], "seed {seed}: {case:?}");
             assert_eq!(work.done.len(), 11, "seed {seed}: {case:?}");
@@ -180,7 +180,10 @@ fn a_job_that_is_too_long_for_its_worker_becomes_a_dead_letter() {
 
 #[test]
 fn an_outage_of_the_publisher_moves_only_the_job_of_a_worker_that_died_meanwhile() {
-    for (seed, outage) in (0..).zip([1, 13, 25, 70, 400]) {
+    for (seed, outage) in (0..)
+        .zip([1, 13, 25, 70, 400])
+        .filter(|it| test_support::is_long() || it.1 == 70)
+    {
         for (workers, has_discovery, dies) in [(2, true, false), (8, false, false), (8, true, true)]
         {
             let mut scene = Scene::new(seed);

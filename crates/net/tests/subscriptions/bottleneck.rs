@@ -85,7 +85,7 @@ fn share(rate: u32, round_trip: Duration, seconds: usize) -> f64 {
 }
 
 #[test]
-fn short_stored_publications_fill_four_fifths_of_a_link_of_unknown_rate() {
+fn short_stored_publications_fill_four_fifths_of_a_link_of_unknown_rate_in_long_tier() {
     let all = [(500_000, 50), (2_500_000, 10), (2_500_000, 50)];
     for (rate, millis) in &all[..sized(1, all.len())] {
         let share = share(*rate, Duration::from_millis(*millis), 6);

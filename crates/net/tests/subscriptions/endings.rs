@@ -47,7 +47,7 @@ fn what_a_subscription_misses_by_ending_or_lapsing_is_counted_once() {
 
     for kind in [Kind::Plain, Kind::Member, Kind::Durable, Kind::Worker] {
         for ending in [CloseReader, Unsubscribe, ClosePeer, Outage] {
-            for number in 0..4 {
+            for number in (0..4).step_by(test_support::sized(3, 1)) {
                 let case = Case {
                     is_transient: number % 2 == 1,
                     kind,

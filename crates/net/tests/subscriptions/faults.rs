@@ -155,7 +155,7 @@ fn random_faults_lose_nothing_durable_and_repeat_or_reorder_nothing() {
         ("other", worker),
         ("live", ">".into()),
     ];
-    for seed in seeds(0..sized(4, 12)) {
+    for seed in seeds(0..sized(1, 12)) {
         let mut scene = Scene::new(seed);
         let mut rng = Rng::new(seed);
         let logs = peers.clone().map(|(name, options)| {

@@ -106,7 +106,7 @@ fn a_contact_has_its_share_of_a_full_outbox_and_no_more() {
 fn a_healthy_pair_keeps_its_throughput_and_few_bytes_are_wasted() {
     const OTHERS: [&str; 5] = ["a", "b", "c", "d", "e"];
     const ROUNDS: usize = 150;
-    for seed in seeds(0..sized(4, 60)) {
+    for seed in seeds(0..sized(1, 60)) {
         let mut scene = Scene::new(seed);
         let mut rng = Rng::new(seed);
         let publisher = scene.publisher.clone();

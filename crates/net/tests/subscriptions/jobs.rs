@@ -314,7 +314,7 @@ fn prefetch_needs_a_durable_member_and_has_limits() {
 #[test]
 fn under_random_faults_every_job_is_done_and_each_repetition_is_marked() {
     const NAMES: [&str; 3] = ["bob", "carol", "dave"];
-    for seed in seeds(0..sized(6, 100)) {
+    for seed in seeds(0..sized(2, 100)) {
         let mut scene = Scene::new(seed);
         let log = Log::default();
         let mut rng = Rng::new(seed);

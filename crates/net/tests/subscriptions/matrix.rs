@@ -110,8 +110,9 @@ fn config() -> Config {
 }
 
 fn run_cases(kind: Kind) {
-    // The step shares no factor with a dimension, so the sample has each value of each.
-    for number in (kind as usize..).step_by(sized(23, 1)) {
+    // With these steps, the sample has each value of each dimension.
+    let step = if kind == Kind::Job { 23 } else { 69 };
+    for number in (kind as usize..).step_by(sized(step, 1)) {
         let Some(case) = case(kind, number) else {
             return;
         };

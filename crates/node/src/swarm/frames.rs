@@ -225,6 +225,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig::with_cases(test_support::sized(24, 256)))]
+
         #[test]
         fn all_bodies_arrive_whole_and_in_order(
             sizes in proptest::collection::vec(0u32..200_000, 1..6),

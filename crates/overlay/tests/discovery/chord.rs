@@ -25,7 +25,7 @@ fn with_wrong_successor(sim: &World<Chord>) -> Vec<Peer> {
 
 /// The paper predicts ½ log₂ n hops, and one more to the successor itself.
 #[test]
-fn a_lookup_takes_half_log_n_hops_plus_one() {
+fn a_lookup_takes_half_log_n_hops_plus_one_in_long_tier() {
     let steps = |successors| {
         let config = Config {
             successors,

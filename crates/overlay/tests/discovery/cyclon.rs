@@ -68,7 +68,7 @@ fn found(quorum: u32) -> (f64, f64) {
 
 /// A search fails with probability e^(-q²).
 #[test]
-fn quorums_intersect_as_the_birthday_paradox_predicts() {
+fn quorums_intersect_as_the_birthday_paradox_predicts_in_long_tier() {
     let [(few, _), (many, messages)] = [1, 2].map(found);
     assert!((few - 0.632).abs() < 0.05, "{few}");
     assert!((many - 0.982).abs() < 0.015, "{many}");

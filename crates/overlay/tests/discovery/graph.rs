@@ -113,7 +113,7 @@ fn cost<D: Discovery>(holders: u32) -> f64 {
 }
 
 #[test]
-fn a_ring_is_cheap_for_popular_items_and_costly_for_absent_ones() {
+fn a_ring_is_cheap_for_popular_items_and_costly_for_absent_ones_in_long_tier() {
     let relative_to_flood = |holders| cost::<Ring>(holders) / cost::<Flood>(holders);
     let [many, one, absent] = [30, 1, 0].map(relative_to_flood);
     assert!(many < 0.25, "{many}");

@@ -102,7 +102,7 @@ impl Both {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1_000))]
+    #![proptest_config(ProptestConfig::with_cases(test_support::sized(200, 1_000)))]
 
     #[test]
     fn events_pop_in_the_order_of_a_binary_heap(width: u64, narrow in 0u64..100_000_000, actions in proptest::collection::vec(action(), 0..120)) {

@@ -167,7 +167,10 @@ fn bare_formula(n: f64) -> f64 {
 
 #[test]
 fn the_rounds_of_push_match_its_markov_chain() {
-    for (peers, runs) in [(100u64, 1_000), (1_000, 100)] {
+    for (peers, runs) in [(100u64, 1_000), (1_000, 100)]
+        .into_iter()
+        .take(sized(1, 2))
+    {
         let comparison = Comparison {
             quantity: format!("rounds of push to everybody, {peers} peers"),
             simulated: replicate(runs, EXACT, |seed| rounds_of_push(seed, peers)),
@@ -180,7 +183,7 @@ fn the_rounds_of_push_match_its_markov_chain() {
 }
 
 #[test]
-fn push_reaches_more_peers_in_the_rounds_of_the_published_formula() {
+fn push_reaches_more_peers_in_the_rounds_of_the_published_formula_in_long_tier() {
     let (peers, runs) = sized((2_000, 40), (10_000, 20));
     let n = peers as f64;
     let offset = expected_rounds(1_000) - bare_formula(1_000.0);
@@ -205,7 +208,7 @@ fn push_reaches_more_peers_in_the_rounds_of_the_published_formula() {
 #[test]
 fn infect_and_die_reaches_the_share_of_peers_that_the_final_size_equation_says() {
     const PEERS: u64 = 10_000;
-    for fanout in [2u32, 3, 4, 6] {
+    for fanout in [2u32, 3, 4, 6].into_iter().take(sized(1, 4)) {
         let coverage = |seed| {
             let mut sim = rumour(seed, PEERS, Style::InfectAndDie(fanout));
             sim.run_until_idle(u64::MAX);

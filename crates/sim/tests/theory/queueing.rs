@@ -145,7 +145,7 @@ fn mean_wait(seed: u64, load: f64, exponential: bool) -> f64 {
 }
 
 fn compare(name: &str, formula: &'static str, exponential: bool, theory: impl Fn(f64) -> f64) {
-    for load in [0.5, 0.8] {
+    for load in [0.5, 0.8].into_iter().take(test_support::sized(1, 2)) {
         let comparison = Comparison {
             quantity: format!(
                 "{name} mean wait on an access link, ρ = {load}, in mean service times"
@@ -167,6 +167,6 @@ fn equal_packets_at_poisson_times_wait_as_long_as_in_m_d_1() {
 }
 
 #[test]
-fn exponential_packets_at_poisson_times_wait_as_long_as_in_m_m_1() {
+fn exponential_packets_at_poisson_times_wait_as_long_as_in_m_m_1_in_long_tier() {
     compare("M/M/1", "ρ/(μ−λ)", true, |load| load / (1.0 - load));
 }

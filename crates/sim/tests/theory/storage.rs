@@ -115,12 +115,13 @@ fn theory(n: u32, k: u32, p: f64) -> f64 {
 fn an_object_in_shares_is_lost_as_often_as_the_binomial_says() {
     // The reference case, plain replication, a code for reliable peers, and a wide code. A rare
     // loss has a wider interval: ±20 % for 317 of 20,000.
-    for (n, k, p, widest) in [
+    let cases = [
         (16, 10, 0.7, 0.1),
         (3, 1, 0.5, 0.1),
         (6, 4, 0.9, 0.25),
         (32, 16, 0.6, 0.1),
-    ] {
+    ];
+    for (n, k, p, widest) in cases.into_iter().take(test_support::sized(1, cases.len())) {
         let losses = (1..=RUNS).map(|seed| lost(seed, n, k, p)).sum();
         let comparison = Comparison {
             quantity: format!("P(loss) of {k} of {n} shares, peers up with {p}"),

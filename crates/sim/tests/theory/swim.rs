@@ -141,7 +141,7 @@ fn first_detection(seed: u64, peers: u64) -> f64 {
 }
 
 #[test]
-fn the_first_peer_notices_a_crash_after_as_many_periods_as_swim_says() {
+fn the_first_peer_notices_a_crash_after_as_many_periods_as_swim_says_in_long_tier() {
     const PEERS: u64 = 100;
     let others = (PEERS - 1) as f64;
     let comparison = Comparison {

@@ -130,7 +130,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(64))]
+        #![proptest_config(ProptestConfig::with_cases(test_support::sized(16, 64)))]
         /// Any 4 of the 36 shards may be lost, but not 5.
         #[test]
         fn as_many_shards_are_reconstructed_as_there_are_parity_shards(

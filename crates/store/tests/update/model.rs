@@ -255,7 +255,7 @@ fn edit_keeping_the_time(path: &Path, text: &str) {
 
 #[test]
 fn random_changes_on_both_sides_and_kills_lose_nothing_and_stay_in_the_folder() {
-    for seed in seeds(0..sized(12, 600)) {
+    for seed in seeds(0..sized(4, 600)) {
         println!("seed {seed}");
         let mut term = Term::new();
         // Also with the chunking and hashing of other software.

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_trace::Row;
 use peerglass_trace::export::{ExportError, Options};
 use serde_json::Value;
-use test_support::outside;
+use test_support::{outside, sized};
 
 use super::samples::{exported, made_up, nasty, row, with_steps};
 
@@ -402,12 +402,13 @@ fn in_mermaid(name: &str, text: &str) -> Option<Vec<Value>> {
 fn mermaid_finds_every_record_between_its_peers() {
     let chart = "mermaid";
     let page = "mermaid:parts";
-    for (name, format, rows) in [
+    let cases = [
         ("made-up.mmd", chart, made_up(5, 6, 400)),
         ("nasty.mmd", chart, nasty(5, 6, 200)),
         ("made-up.md", page, made_up(6, 8, 2_000)),
         ("nasty.md", page, nasty(6, 8, 1_000)),
-    ] {
+    ];
+    for (name, format, rows) in cases.into_iter().skip(sized(1, 0)).step_by(sized(2, 1)) {
         let Some(charts) = in_mermaid(name, &exported(format, &rows, None, &with_steps()).unwrap())
         else {
             let why = "there is no Node here, or it has no Mermaid; `cargo xtask test` installs \

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use peerglass_trace::export::{self, ExportError, Format, Options};
 use peerglass_trace::{Filter, ReadError, Reader};
-use test_support::outside;
+use test_support::{outside, sized};
 
 use super::samples::{bytes, exported, header, made_up, nasty, row, with_steps};
 
@@ -86,7 +86,8 @@ fn a_csv_table_has_a_line_a_record_and_the_line_about_it_is_given_apart() {
 
 #[test]
 fn five_programs_see_the_same_in_every_cell() {
-    for (kind, rows) in [("made-up", made_up(5, 6, 800)), ("nasty", nasty(5, 6, 800))] {
+    let cases = [("made-up", made_up(5, 6, 800)), ("nasty", nasty(5, 6, 800))];
+    for (kind, rows) in cases.into_iter().skip(sized(1, 0)) {
         let Some(python) = outside::python("duckdb, pandas, polars") else {
             let why = "python3 has no DuckDB, pandas and Polars here; `cargo xtask test` installs \
                        them in target/python";

@@ -7,7 +7,7 @@ use peerglass_core::{Peer, Value as Field};
 use peerglass_trace::Row;
 use peerglass_trace::export::{Format, Options, Plot};
 use serde_json::Value;
-use test_support::outside;
+use test_support::{outside, sized};
 
 use super::samples::{exported, made_up, nasty, row};
 
@@ -222,10 +222,11 @@ fn altair_takes_the_plots_and_vl_convert_draws_every_row() {
              in target/python",
         );
     };
-    for (kind, rows) in [
+    let cases = [
         ("made-up", made_up(4, 12, 3_000)),
         ("nasty", nasty(4, 12, 3_000)),
-    ] {
+    ];
+    for (kind, rows) in cases.into_iter().skip(sized(1, 0)) {
         let files: Vec<_> = PLOTS
             .map(|plot| {
                 let text = exported(plot.name(), &rows, None, &Options::default()).unwrap();

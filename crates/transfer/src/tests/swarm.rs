@@ -111,7 +111,7 @@ fn receivers_wait_for_their_turn_beyond_their_timeout_but_not_for_ever() {
 }
 
 #[test]
-fn members_of_a_swarm_of_small_files_take_a_part_of_the_load() {
+fn members_of_a_swarm_of_small_files_take_a_part_of_the_load_in_long_tier() {
     let mut net = swarm(&Dag::file(800, 12_000, 100), &[Fault::None; 8]);
     net.run(Duration::from_secs(600));
     assert!(net.hosts[1..].iter().all(|it| it.done.len() == 1));

@@ -19,9 +19,10 @@ fn pairing_detects_a_difference_that_independent_samples_hide() {
 #[test]
 fn intervals_have_their_stated_coverage() {
     let mut rng = Rng::new(7);
+    let (samples, expected) = test_support::sized((200, 178..=198), (1000, 930..=970));
     let mut student = 0;
     let mut bootstrap = 0;
-    for _ in 0..1000 {
+    for _ in 0..samples {
         let first: Vec<f64> = (0..20).map(|_| 10.0 + rng.normal()).collect();
         let second: Vec<f64> = first
             .iter()
@@ -35,7 +36,7 @@ fn intervals_have_their_stated_coverage() {
         bootstrap += holds(Intervals::Bootstrap);
     }
     for held in [student, bootstrap] {
-        assert!((930..=970).contains(&held), "{held} of 1000");
+        assert!(expected.contains(&held), "{held} of {samples}");
     }
 }
 
@@ -92,7 +93,7 @@ fn noise_is_not_significant_and_the_needed_runs_are_reported() {
 }
 
 #[test]
-fn the_advised_runs_detect_five_percent_four_times_in_five() {
+fn the_advised_runs_detect_five_percent_four_times_in_five_in_long_tier() {
     let mut rng = Rng::new(9);
     // Ratios and differences, with few and with many runs.
     for (spread, is_ratio) in [(0.03, true), (0.1, true), (0.1, false)] {

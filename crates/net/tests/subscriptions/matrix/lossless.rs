@@ -82,8 +82,9 @@ fn case(mut number: usize) -> Option<Case> {
 
 #[test]
 fn a_reader_that_keeps_up_gets_every_transient_publication() {
-    // The step shares no factor with a dimension, so the sample has each value of each.
-    for number in (0..).step_by(sized(37, 5)) {
+    // No step shares a factor with a dimension, so the sample has each value of each.
+    let steps: &[usize] = sized(&[185][..], &[5, 37][..]);
+    for number in (0_usize..).filter(|it| steps.iter().any(|step| it.is_multiple_of(*step))) {
         let Some(case) = case(number) else {
             return;
         };

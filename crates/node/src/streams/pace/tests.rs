@@ -49,7 +49,7 @@ async fn all_receivers_of_a_slow_transfer_finish_with_few_duplicates() {
     let sizes = sized(vec![MIB + 123], vec![300 << 10, MIB, MIB + 123, 5 * MIB]);
     for bottleneck in [Bottleneck::Up, Bottleneck::Down, Bottleneck::Link] {
         for (rate, meet) in [(20, true), (20, false), (200, true), (200, false)] {
-            for receivers in sized(vec![3, 5], vec![1, 2, 3, 5, 12]) {
+            for receivers in sized(vec![3], vec![1, 2, 3, 5, 12]) {
                 for &size in &sizes {
                     let rate = rate << 10;
                     let case = Case {

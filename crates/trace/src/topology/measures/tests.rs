@@ -251,6 +251,8 @@ const EVENTS: [(&str, &str); 9] = [
 ];
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(test_support::sized(64, 256)))]
+
     /// Uses few peers, so that every interaction of two occurs, including peers without an `up`
     /// record and links from a peer to itself.
     #[test]
