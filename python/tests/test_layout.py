@@ -67,7 +67,7 @@ def test_pytest_gets_the_viewer_and_decides_the_exit_code() -> None:
 
 
 def test_the_default_extension_is_that_of_the_installed_wheel() -> None:
-    assert "pip install peerglass" in python(*RUN, code=1).stderr
+    assert "pip install -r xtask/requirements.txt FILE.whl" in python(*RUN, code=1).stderr
     assert "is 1.0, but the checkout is 2.0" in python(*RUN, PYTHONPATH="site").stderr
     assert (PACKAGE / NATIVE).read_text() == "installed"
     Path("Cargo.toml").write_text("workspace.package.version = '1.0'")

@@ -19,10 +19,9 @@ fn pairing_detects_a_difference_that_independent_samples_hide() {
 #[test]
 fn intervals_have_their_stated_coverage() {
     let mut rng = Rng::new(7);
-    let (samples, expected) = test_support::sized((200, 178..=198), (1000, 930..=970));
     let mut student = 0;
     let mut bootstrap = 0;
-    for _ in 0..samples {
+    for _ in 0..1000 {
         let first: Vec<f64> = (0..20).map(|_| 10.0 + rng.normal()).collect();
         let second: Vec<f64> = first
             .iter()
@@ -36,7 +35,7 @@ fn intervals_have_their_stated_coverage() {
         bootstrap += holds(Intervals::Bootstrap);
     }
     for held in [student, bootstrap] {
-        assert!(expected.contains(&held), "{held} of {samples}");
+        assert!((930..=970).contains(&held), "{held} of 1000");
     }
 }
 
