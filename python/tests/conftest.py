@@ -20,6 +20,16 @@ from sizes import LONG
 
 collect_ignore = [] if LONG else ["test_papers.py", "test_papers_overlays.py"]
 
+NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
+SLOW_NOTEBOOKS = (
+    "papers/bittyrant.ipynb",
+    "papers/chord-failures.ipynb",
+    "papers/clustering.ipynb",
+    "papers/disjoint-paths.ipynb",
+    "papers/gossip-failures.ipynb",
+    *(f"solutions/test_week{week:02}.py" for week in (5, 6, 7, 9, 10, 11, 12)),
+)
+
 # A shell starts background jobs with SIGINT ignored. Python then raises no KeyboardInterrupt, and
 # neither do its child processes, so the tests of Ctrl-C would wait for ever.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -84,3 +94,13 @@ def page(browser: Browser, tmp_path: Path) -> Iterator[Page]:
 def pytest_itemcollected(item: pytest.Item) -> None:
     if "browser" in getattr(item, "fixturenames", ()):
         item.add_marker("bed")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Marks the slow notebooks `long` in a run of all notebooks. Named by path, they still run."""
+    if "notebooks" in config.args:
+        slow = {NOTEBOOKS / name for name in SLOW_NOTEBOOKS}
+        for item in items:
+            if item.path in slow:
+                item.add_marker("long")

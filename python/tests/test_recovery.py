@@ -127,7 +127,7 @@ def test_a_put_and_a_share_that_no_peer_answers_warn(lab: pg.Scenario) -> None:
 
 @both
 @pytest.mark.parametrize("keep_state", [True, False])
-@pytest.mark.parametrize("peer", [0, 7])
+@pytest.mark.parametrize("peer", [pytest.param(0, marks=pytest.mark.long), 7])
 @pytest.mark.parametrize("after", [0, 5])
 @pytest.mark.filterwarnings("ignore:`resume` has no effect")
 def test_a_download_goes_on_with_the_blocks_on_its_disk(
@@ -150,7 +150,7 @@ def test_a_download_goes_on_with_the_blocks_on_its_disk(
 
 
 @both
-@pytest.mark.parametrize("keep_state", [True, False])
+@pytest.mark.parametrize("keep_state", [pytest.param(True, marks=pytest.mark.long), False])
 @pytest.mark.parametrize("resume", [False, True])
 def test_only_with_the_key_does_a_swarm_outlast_churn(
     lab: pg.Scenario, keep_state: bool, resume: bool

@@ -335,7 +335,16 @@ def outcomes(sample: Path, solution: str, scratch: Path) -> set[str]:
     return {it.status for it in task.grade(task.folder / solution, task.tests()[:1])}
 
 
-@each_sample("assignments/*/")
+@pytest.mark.parametrize(
+    "sample",
+    [
+        # The default tier grades one assignment of each release that has any.
+        pytest.param(it, marks=() if it.name in ("own", "mutex") else pytest.mark.long)
+        for samples in RELEASES
+        for it in sorted(samples.glob("assignments/*/"))
+    ],
+    ids=sample_id,
+)
 @pytest.mark.untraced
 def test_stored_assignments_pass_their_references(sample: Path, tmp_path: Path) -> None:
     assert outcomes(sample, "hidden/reference.py", tmp_path) == {"passed"}
@@ -356,6 +365,7 @@ def test_a_stored_assignment_caps_an_unsafe_solution(tmp_path: Path) -> None:
 
 
 @pytest.mark.untraced
+@pytest.mark.long
 def test_a_stored_class_gets_the_same_gradebook(tmp_path: Path) -> None:
     folder = shutil.copytree(FIFTH / "gradebook", tmp_path / "gradebook")
     arguments = [folder / "class", "--task", folder / "block-picker", "-o", tmp_path / "new.csv"]

@@ -64,7 +64,12 @@ def detour(copies: int = 1, **parameters: Any) -> pg.Scenario:
     return lab.but(parameters=parameters)
 
 
-LIMITS = [("messages", 1990, 2010), ("equal", 31, 33), ("timers", 31, 33), ("events", 1000, 1001)]
+LIMITS = [
+    pytest.param("messages", 1990, 2010, marks=pytest.mark.long),
+    ("equal", 31, 33),
+    ("timers", 31, 33),
+    ("events", 1000, 1001),
+]
 
 
 @pytest.mark.parametrize("ticks", [False, True])
@@ -99,6 +104,7 @@ def test_a_recheck_follows_the_timers_after_its_last_event() -> None:
     assert detour(kind="rounds", size=500).recheck(saved).broken
 
 
+@pytest.mark.long
 def test_a_missed_ask_does_not_end_a_long_run() -> None:
     class Misses(pg.Protocol):
         """Counts after a restart, until it gets its ask."""
@@ -212,7 +218,9 @@ class Busy(pg.Protocol):
 
 @pytest.mark.parametrize("at_rest", [[], [lambda world: True]])
 @pytest.mark.parametrize("keys", [{}, {"duration": 30}])
-@pytest.mark.parametrize("kind", ["events", "timers", "messages"])
+@pytest.mark.parametrize(
+    "kind", [pytest.param("events", marks=pytest.mark.long), "timers", "messages"]
+)
 def test_a_late_cut_fails_only_a_test_that_needs_the_run(
     kind: str, keys: dict[str, Any], at_rest: list[Any]
 ) -> None:

@@ -106,7 +106,10 @@ SIMULATIONS: dict[str, Any] = {
 }
 
 
-@pytest.mark.parametrize("simulation", SIMULATIONS)
+@pytest.mark.parametrize(
+    "simulation",
+    [pytest.param(it, marks=() if it == "unfinished" else pytest.mark.long) for it in SIMULATIONS],
+)
 @pytest.mark.parametrize(
     "law",
     [

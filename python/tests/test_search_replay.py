@@ -31,7 +31,12 @@ def events_below(limit: int) -> Invariant:
 
 
 @pytest.mark.parametrize(
-    ("protocol", "below"), [("raft", term_below), ("raft", events_below), ("swim", events_below)]
+    ("protocol", "below"),
+    [
+        pytest.param("raft", term_below, marks=pytest.mark.long),
+        ("raft", events_below),
+        ("swim", events_below),
+    ],
 )
 def test_every_counterexample_is_found_again(
     protocol: str, below: Callable[[int], Invariant], tmp_path: Path

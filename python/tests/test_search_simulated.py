@@ -45,7 +45,13 @@ def stays_up() -> Any:
     return stays_up
 
 
-@pytest.mark.parametrize("name", LABS)
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(it, marks=pytest.mark.long if it in ("Swarm", "Discovery") else ())
+        for it in LABS
+    ],
+)
 def test_a_hunt_finds_the_one_fault_that_violates_an_invariant(name: str, tmp_path: Path) -> None:
     lab = LABS[name].but(invariants=[stays_up()])
     lab.simulate(capture="off")

@@ -195,8 +195,20 @@ def folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     Path("labs.py").write_text(LABS, "utf-8")
 
 
-@pytest.mark.parametrize("entrance", [InPython, OnCommandLine])
-@pytest.mark.parametrize("cell", CELLS, ids=lambda it: f"{it.name}-{it.method}")
+def case(cell: Cell, entrance: type) -> Any:
+    """The command calls the same searches as Python, so the default tier gives it few cells."""
+    name = f"{cell.name}-{cell.method}"
+    if entrance is InPython:
+        is_long = name in ("swarm-check", "torrent-check")
+    else:
+        is_long = name not in ("goal-check", "discovery-hunt")
+    marks = pytest.mark.long if is_long else ()
+    return pytest.param(cell, entrance, id=f"{name}-{entrance.__name__}", marks=marks)
+
+
+@pytest.mark.parametrize(
+    ("cell", "entrance"), [case(cell, it) for cell in CELLS for it in (InPython, OnCommandLine)]
+)
 def test_a_search_finds_the_bug_and_passes_its_twin(cell: Cell, entrance: Any) -> None:
     user, wrong, right = entrance(), f"{cell.name}_wrong", f"{cell.name}_right"
     assert cell.says in user.search(wrong, cell)[0]

@@ -51,7 +51,9 @@ def rising(world: pg.World) -> None:
     assert world.peers[0].state.number > world.peers[1].state.newest, "the number has wrapped"
 
 
-@pytest.mark.parametrize("laws", [{"at_rest": [trusted]}, {"invariants": [rising]}])
+@pytest.mark.parametrize(
+    "laws", [{"at_rest": [trusted]}, pytest.param({"invariants": [rising]}, marks=pytest.mark.long)]
+)
 def test_a_run_lasts_as_long_as_its_scenario(laws: dict[str, Any]) -> None:
     lab = pg.Scenario(Heartbeat, peers=2, duration=300, **laws)
     found = lab.hunt(runs=1, max_faults=0)
@@ -185,7 +187,7 @@ def rally(length: int, most: int) -> pg.Scenario:
     )
 
 
-@pytest.mark.parametrize("length", [0, 100, 300, 900])
+@pytest.mark.parametrize("length", [0, 100, 300, pytest.param(900, marks=pytest.mark.long)])
 def test_a_hunt_follows_a_long_exchange_of_a_protocol_without_timers(length: int) -> None:
     assert rally(length, most=0).hunt(runs=1, kinds=[]).broken
     assert not rally(length, most=1).hunt(runs=1, kinds=[])
@@ -203,6 +205,7 @@ def test_a_longer_exchange_of_the_old_messages_does_not_pass_for_a_fix() -> None
     assert rally(0, most=1).but(parameters={"length": 20, "kind": "pay"}).recheck(found).broken
 
 
+@pytest.mark.long
 def test_shrinking_a_long_run_keeps_to_its_budget() -> None:
     invariants = [lambda world: world.peers[0].state.ticks < 15_000]
     found = pg.Scenario(Hoards, peers=1, duration=20_000, invariants=invariants).hunt(kinds=[])

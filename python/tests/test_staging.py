@@ -56,7 +56,14 @@ def prefix(turn: float) -> str:
 
 
 @both
-@pytest.mark.parametrize("call", ["join", "put", "lookup"])
+@pytest.mark.parametrize(
+    "call",
+    [
+        pytest.param("join", marks=pytest.mark.long),
+        pytest.param("put", marks=pytest.mark.long),
+        "lookup",
+    ],
+)
 def test_the_tree_agrees_with_the_keys_and_the_routing_table(protocol: Any, call: str) -> None:
     replay = operation(protocol, call)
     [lookup] = replay.operations

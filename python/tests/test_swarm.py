@@ -49,7 +49,13 @@ GRID = itertools.product(RATES, [1, 40, 200], sized([1, 3], [1, 3, 12]))
 
 
 @pytest.mark.untraced
-@pytest.mark.parametrize(("rate", "latency", "receivers"), sampled(GRID, 2, per=lambda it: it[0]))
+@pytest.mark.parametrize(
+    ("rate", "latency", "receivers"),
+    [
+        pytest.param(*it, marks=pytest.mark.long if it[0] == 64 else ())
+        for it in sampled(GRID, 2, per=lambda it: it[0])
+    ],
+)
 def test_it_takes_as_long_as_the_built_in_swarm(rate: int, latency: int, receivers: int) -> None:
     # Single runs of either differ by up to a fifth from seed to seed.
     fixed = [11] if rate == 64 or receivers == 1 else [11, 12, 13]
@@ -68,7 +74,7 @@ def test_a_block_that_takes_longer_than_the_patience_is_awaited_and_sent_once() 
     assert list(copies(run).values()) == [1] * 6
 
 
-@pytest.mark.parametrize("link", ["up", "down"])
+@pytest.mark.parametrize("link", ["up", pytest.param("down", marks=pytest.mark.long)])
 def test_slow_peers_do_not_hold_up_the_others(link: Any) -> None:
     def median(*faults: Any) -> float:
         lab = swarm(pg.Swarm, 8_000, receivers=8, faults=list(faults), duration=START + 80)

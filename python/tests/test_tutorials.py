@@ -46,9 +46,17 @@ PROGRAMS = {
     "peerglass": 'exec python -m peerglass "$@"',
     "cargo": CARGO,
 }
+SLOW = ("drive-a-network", "teach-a-week")
 
 
-@pytest.mark.parametrize("page", sorted(ROOT.glob("docs/tutorials/*.md")), ids=lambda it: it.stem)
+@pytest.mark.parametrize(
+    "page",
+    [
+        pytest.param(it, marks=pytest.mark.long if it.stem in SLOW else ())
+        for it in sorted(ROOT.glob("docs/tutorials/*.md"))
+    ],
+    ids=lambda it: it.stem,
+)
 def test_a_tutorial_runs_as_printed(
     page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

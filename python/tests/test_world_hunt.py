@@ -98,6 +98,12 @@ MISTAKES = {
     "assumes an order": [],
     "assumes a short backoff": [],
 }
+ONE_OF_EACH_CAUSE = (
+    "accepts first",
+    "never retries",
+    "assumes an order",
+    "assumes a short backoff",
+)
 
 
 def hunt(mistake: str, seed: int = 2, **options: Any) -> WorldFound:
@@ -107,7 +113,13 @@ def hunt(mistake: str, seed: int = 2, **options: Any) -> WorldFound:
 
 
 @pytest.mark.parametrize("seed", sized([2], range(1, 6)))
-@pytest.mark.parametrize("mistake", MISTAKES)
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        pytest.param(it, marks=() if it in ONE_OF_EACH_CAUSE else pytest.mark.long)
+        for it in MISTAKES
+    ],
+)
 def test_a_planted_mistake_is_found_shrunk_and_repeated(
     mistake: str, seed: int, tmp_path: Path
 ) -> None:
@@ -139,7 +151,9 @@ def test_the_report_names_the_line_of_the_crash_and_is_the_same_every_time() -> 
     assert found.replay().title == "World with seed 0"
 
 
-@pytest.mark.parametrize("mistake", ["counts twice", "assumes an order"])
+@pytest.mark.parametrize(
+    "mistake", [pytest.param("counts twice", marks=pytest.mark.long), "assumes an order"]
+)
 def test_recheck_finds_a_bug_that_a_change_has_only_moved(mistake: str) -> None:
     found = hunt(mistake)
     assert World.recheck(bank(mistake, extra_steps=2), found).broken
