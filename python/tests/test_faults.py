@@ -44,10 +44,15 @@ def test_every_kind_has_a_function() -> None:
     assert {faults[-1]["kind"] for faults in FAULTS} == kinds
 
 
+@pytest.fixture(scope="module")
+def faultless() -> list[Any]:
+    return list(LAB.simulate().records)
+
+
 @pytest.mark.filterwarnings("ignore:.*`state` has no effect")
 @pytest.mark.parametrize("faults", FAULTS, ids=lambda faults: faults[-1]["kind"])
-def test_a_fault_changes_the_run(faults: list[keys.Fault]) -> None:
-    assert list(LAB.simulate(faults=faults).records) != list(LAB.simulate().records)
+def test_a_fault_changes_the_run(faults: list[keys.Fault], faultless: list[Any]) -> None:
+    assert list(LAB.simulate(faults=faults).records) != faultless
 
 
 def test_a_link_fault_affects_only_its_links() -> None:

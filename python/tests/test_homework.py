@@ -210,7 +210,9 @@ def test_the_checker_claims_nothing_about_times() -> None:
 # Byzantine generals.
 
 
-@pytest.mark.parametrize(("peers", "m", "messages"), [(4, 1, 9), (7, 2, 156)])
+@pytest.mark.parametrize(
+    ("peers", "m", "messages"), [(4, 1, 9), pytest.param(7, 2, 156, marks=pytest.mark.long)]
+)
 def test_oral_messages_tolerate_a_third(peers: int, m: int, messages: int) -> None:
     lab = generals(peers, at_rest=loyal_generals_agree, parameters={"m": m})
     lab = lab.but(group=[{"name": "bad", "count": m}], classes={"bad": Traitor})

@@ -12,9 +12,11 @@ import peerglass as pg
 import pytest
 from generated import seeds
 from programs import python
+from sizes import long_after, sized
 
 PUBLISHED = Path(__file__).with_name("published")
-QUICK = ["chord_join", "craq_gc", "hyman_mutex", "kafka_watermark", "paxos_simple", "raft_liveness"]
+QUICK = ["chord_join", "craq_gc", "hyman_mutex", "raft_liveness"]
+SLOW = ["kafka_watermark", "paxos_simple"]
 
 
 @pytest.fixture(autouse=True)
@@ -24,7 +26,7 @@ def models(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 
 
 @pytest.mark.untraced
-@pytest.mark.parametrize("name", QUICK)
+@pytest.mark.parametrize("name", long_after(len(QUICK), QUICK + SLOW))
 def test_a_published_bug_is_found_and_its_fix_passes(name: str) -> None:
     model = importlib.import_module(name)
     faulty, fixed = model.scenario(False), model.scenario(True)
@@ -90,13 +92,14 @@ def test_a_counterexample_has_only_the_events_that_it_needs() -> None:
 
 
 def test_a_search_that_finds_nothing_says_what_it_tried() -> None:
-    found = bank().hunt(runs=200, kinds=["lost", "partition"])
-    assert not found and not found.complete and found.runs == 200
+    runs = sized(30, 200)
+    found = bank().hunt(runs=runs, kinds=["lost", "partition"])
+    assert not found and not found.complete and found.runs == runs
     assert list(found.faults) == ["lost", "partition"] and all(found.faults.values())
-    assert "200 random runs" in str(found) and "may still violate" in str(found)
+    assert f"{runs} random runs" in str(found) and "may still violate" in str(found)
     with pytest.raises(pg.PeerglassError, match="no counterexample"):
         found.save("none.json")
-    assert not any(bank().hunt(runs=200, max_faults=0).faults.values())
+    assert not any(bank().hunt(runs=runs, max_faults=0).faults.values())
 
 
 def test_a_search_that_cannot_finish_still_tries_its_faults() -> None:
@@ -269,7 +272,7 @@ def test_a_search_that_starts_over_for_the_clock_can_be_repeated() -> None:
             self.booked += 1 if not self.booked else cx.now >= 0
 
     lab = bank().but(protocol=Timed)
-    for seed in seeds(range(4)):
+    for seed in seeds(range(sized(2, 4))):
         found = lab.hunt(runs=500, seed=seed)
         assert eval(f"lab.{found._answer['again']}").path == found.path != []
 
@@ -317,7 +320,7 @@ def test_an_invariant_that_changes_or_times_the_world_misleads_no_hunt() -> None
         world.peers[1].state.booked += 1
         assert world.peers[1].state.booked <= 2
 
-    assert not bank(invariants=[meddling]).hunt(runs=200, max_faults=0)
+    assert not bank(invariants=[meddling]).hunt(runs=sized(20, 200), max_faults=0)
     with pytest.warns(pg.IncompleteSearchWarning, match="world.now"):
         assert bank(invariants=[lambda world: world.now < 0]).hunt(runs=5)
 

@@ -31,7 +31,7 @@ def test_a_lookup_of_a_peer_finds_it_while_it_is_up(lab: pg.Scenario) -> None:
     assert (lookups["ended"], lookups["exact"]) == (4, 1)
 
 
-@pytest.mark.parametrize("bits", [1, 4, 32, 256])
+@pytest.mark.parametrize("bits", [1, 4, pytest.param(32, marks=pytest.mark.long), 256])
 def test_a_bucket_holds_the_peers_that_share_as_many_bits_of_the_id(bits: int) -> None:
     lab = PYTHON.but(parameters={"id_bits": bits}, lookup=[{"count": 10, "at": 15}])
     with pytest.warns(UserWarning, match="the same id") if 2**bits < 20 else nullcontext():

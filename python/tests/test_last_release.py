@@ -72,6 +72,7 @@ def test_its_tests_pass_unless_they_are_listed(file: str, sources: Path, tmp_pat
     assert failed == set(OUTDATED.get(file, ()))
 
 
+@pytest.mark.long
 def test_its_notebooks_run(sources: Path) -> None:
     # The solutions run the notebooks of the course.
     chosen = sized(["solutions/test_week01.py"], ["--nbmake", "--ignore=course", "."])

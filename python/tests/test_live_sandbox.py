@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import random
+from collections.abc import Iterable
 from dataclasses import replace
 from itertools import count
 from pathlib import Path
@@ -18,7 +19,7 @@ from peerglass._live_picture import Picture
 from peerglass.course._sandbox import ENDLESS
 from peerglass.course._search import SCENARIOS
 from peerglass.live import Session
-from sizes import LONG, sampled, sized
+from sizes import LONG, long_unless, sampled, sized
 from test_live_session import Client, assert_same_records, repeated, rows_of
 
 pytestmark = pytest.mark.filterwarnings("ignore:the `at_rest` laws")
@@ -156,7 +157,13 @@ TYPED = {
 LAST = {"crdts": [(peer, "sync") for peer in range(3)], "anti-entropy": [(0, "sync(p1)")]}
 
 
-@pytest.mark.parametrize(("module", "demo"), sampled(DEMOS, 1, per=lambda it: it[0]))
+def tiered(demos: Iterable[tuple[str, str]]) -> list[Any]:
+    """Marks the demonstrations as `long`, except those of a few modules."""
+    default = {"clocks", "crdts", "flooding", "hashing", "isolation", "mutex", "raft"}
+    return long_unless(lambda module, _: module in default, demos)
+
+
+@pytest.mark.parametrize(("module", "demo"), tiered(sampled(DEMOS, 1, per=lambda it: it[0])))
 def test_random_use_within_the_system_model_violates_nothing(module: str, demo: str) -> None:
     for seed in seeds(range(1, 1 + sized(1, 6))):
         # With an end, the invariants of progress are checked too.
@@ -179,7 +186,7 @@ def places(document: dict[str, Any]) -> dict[int, Any]:
     return {row["peer"]: (round(row["x"], 2), round(row["y"], 2)) for row in rows}
 
 
-@pytest.mark.parametrize(("module", "demo"), DEMOS if LONG else [*dict(DEMOS[::-1]).items()])
+@pytest.mark.parametrize(("module", "demo"), tiered(DEMOS if LONG else dict(DEMOS[::-1]).items()))
 def test_live_ends_with_the_picture_of_the_lesson(module: str, demo: str) -> None:
     lesson, changes = course.load(module), SMALLER.get(module, {}) | SMALLER.get(demo, {})
     # Invariants would take most of the time.

@@ -69,7 +69,13 @@ def assert_same_records(sim: pg.Simulation, other: pg.Simulation) -> None:
 
 @pytest.mark.parametrize(
     ("module", "demo"),
-    [("raft", None), ("raft", "built-in"), ("paxos", None), ("clocks", None), ("snapshots", None)],
+    [
+        ("raft", None),
+        ("raft", "built-in"),
+        pytest.param("paxos", None, marks=pytest.mark.long),
+        pytest.param("clocks", None, marks=pytest.mark.long),
+        pytest.param("snapshots", None, marks=pytest.mark.long),
+    ],
 )
 def test_random_controls_add_up_to_the_replay_and_repeat_as_python(
     module: str, demo: str | None

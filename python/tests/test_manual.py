@@ -8,6 +8,7 @@ import griffe
 import peerglass as pg
 import pytest
 from programs import python, run_offline
+from sizes import long_unless
 
 pytestmark = pytest.mark.untraced
 
@@ -16,7 +17,9 @@ REFERENCE = {page.stem: page.read_text("utf-8") for page in sorted(ROOT.glob("do
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs network namespaces")
-@pytest.mark.parametrize("page", [page for page in REFERENCE if page != "rust"])
+@pytest.mark.parametrize(
+    "page", long_unless(lambda it: it in ("net", "scenarios"), sorted(REFERENCE.keys() - {"rust"}))
+)
 def test_the_examples_of_the_reference_run(page: str, tmp_path: Path) -> None:
     blocks = re.findall(r"```pycon\n(.*?)```", REFERENCE[page], re.DOTALL)
     assert blocks

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from peerglass import PeerglassError, net
 from peerglass.world import World
+from sizes import sized
 
 Pair = tuple[World, net.Net, net.Net]
 
@@ -166,7 +167,7 @@ def test_the_seed_decides_the_order_in_which_handlers_end(closes: bool) -> None:
         return tuple(ended)
 
     orders = set()
-    for _ in range(20):
+    for _ in range(sized(6, 20)):
         with World(seed=1) as world:
             a, b = world.open("a"), world.open("b")
             world.introduce("a", "b")

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 from prerequisites import require
 from programs import examples
+from sizes import long_unless
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs network namespaces")
 
@@ -31,6 +32,7 @@ GUIDES = [
     "testing.md",
     "transports.md",
 ]
+DEFAULT_TIER = {"groups.md", "messages.md", "python.md"}
 _, BAKERY, CUSTOMER, _ = examples("messages.md")
 # The examples have a fixed port, so they get a network namespace with only loopback.
 ISOLATED = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && "$@"', "-"]
@@ -66,7 +68,7 @@ def run(folder: Path, code: str, *arguments: str) -> str:
     return ran.stdout
 
 
-@pytest.mark.parametrize("guide", GUIDES)
+@pytest.mark.parametrize("guide", long_unless(lambda it: it in DEFAULT_TIER, GUIDES))
 def test_the_opening_example_prints_what_the_guide_shows(guide: str, tmp_path: Path) -> None:
     page = (DOCS / guide).read_text(encoding="utf-8")
     shown = re.findall(r"```text\n(.*?)```", page, re.DOTALL)[0]
@@ -78,6 +80,7 @@ def test_the_handlers_answer_and_bake(tmp_path: Path) -> None:
     assert set(printed.splitlines()) == {"680", "baking 17"}
 
 
+@pytest.mark.long
 def test_the_views_of_the_python_guide_save_a_run(tmp_path: Path) -> None:
     opening, faults, views, _ = examples("python.md")
     run(tmp_path, opening + faults + views)

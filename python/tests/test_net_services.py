@@ -184,7 +184,7 @@ def test_invalid_arguments_name_the_remedy(world: World) -> None:
         world.run(peer.call("square", wrong))
 
 
-@pytest.mark.parametrize("where", ["simulated", "on_sockets"])
+@pytest.mark.parametrize("where", ["simulated", pytest.param("on_sockets", marks=pytest.mark.long)])
 def test_the_job_queue_example(where: str, capfd: pytest.CaptureFixture[str]) -> None:
     path = Path(__file__).parent.parent / "examples/jobs.py"
     start = runpy.run_path(str(path))[where]

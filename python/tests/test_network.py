@@ -67,7 +67,7 @@ def test_the_newest_value_outlasts_its_author_and_reaches_a_newcomer(lab: pg.Sce
 def test_both_find_the_peers_that_are_closest() -> None:
     keys = {"peers": 60, "kademlia": {"k": 8}, "join": {"within": 8}}
     built_in, python = started(BUILT_IN.but(**keys)), started(PYTHON.but(**keys))
-    for key in "abcde":
+    for key in sized("ab", "abcde"):
         theirs, ours = (sim.peers[7].lookup(key) for sim in (built_in, python))
         target = int(ours.steps[0]["fields"]["key"]["key"], 16)
         ranked = sorted(python.peers, key=lambda peer: peer.state.key ^ target)
@@ -121,7 +121,12 @@ def test_a_download_survives_loss_and_a_dead_and_a_slow_receiver(lab: pg.Scenari
 
 
 @pytest.mark.parametrize(
-    "network", [{"duplicate": 0.3}, {"duplicate": 0.3, "jitter": "80 ms"}, {"latency": "900 ms"}]
+    "network",
+    [
+        pytest.param({"duplicate": 0.3}, marks=pytest.mark.long),
+        {"duplicate": 0.3, "jitter": "80 ms"},
+        {"latency": "900 ms"},
+    ],
 )
 def test_a_repeated_offer_or_request_sends_no_block_twice(network: dict[str, Any]) -> None:
     sim = started(PYTHON.but(peers=4, network=network))

@@ -94,7 +94,7 @@ def test_an_early_view_computes_only_the_start(monkeypatch: pytest.MonkeyPatch) 
 
 def test_a_topology_and_the_first_walk_compute_no_records(eager: pg.Run) -> None:
     run = SCENARIO.simulate(7)
-    for at in (0, 10, 35, 45.5, None):
+    for at in sized((0, 35), (0, 10, 35, 45.5, None)):
         assert vars(run.topology(at)) == vars(eager.topology(at))
     assert VIEWS["walk"](run) == VIEWS["walk"](eager)
     assert (run.topology(45.5).time, run.topology().time) == (45.5, 60)
@@ -143,7 +143,7 @@ def test_only_data_blocks_are_transfers_and_edges_carry_their_bytes(tmp_path: Pa
 
 def test_an_oversized_replay_is_refused_without_computing_records() -> None:
     run = pg.Scenario(protocol="swim", peers=20, duration="2 h").simulate()
-    for window in ((None, None), (600, None), (1, 7000)):
+    for window in sized([(600, None)], [(None, None), (600, None), (1, 7000)]):
         with pytest.raises(pg.PeerglassError, match="more than 200000 messages"):
             run.replay(*window)
     assert run._native.memory() == 0

@@ -55,13 +55,24 @@ def lookups() -> pg.Run:
     return pg.Scenario("lookups", lookup=lookup, **keys).simulate(seed=1)
 
 
+@pytest.fixture(scope="module")
+def documents(
+    raft: pg.Run, lookups: pg.Run, tmp_path_factory: pytest.TempPathFactory
+) -> list[tuple[pg.Replay, Any]]:
+    """Returns two replays, each with the document that it saves."""
+    file = tmp_path_factory.mktemp("documents") / "r.json"
+    return [
+        (it, json.loads(it.save(file).read_bytes())) for it in (raft.replay(), lookups.replay())
+    ]
+
+
 @pytest.mark.parametrize("name", ["peers", *ROWS])
 def test_tables_hold_the_document_with_the_same_types_when_empty(
-    name: str, raft: pg.Run, lookups: pg.Run, tmp_path: Path
+    name: str, documents: list[tuple[pg.Replay, Any]]
 ) -> None:
     schemas, rows = [], 0
-    for replay in [raft.replay(), lookups.replay()]:
-        saved = json.loads(replay.save(tmp_path / "r.json").read_bytes())["tables"][name]
+    for replay, document in documents:
+        saved = document["tables"][name]
         table = getattr(replay, name)
         for found, row in zip(table.to_arrow().to_pylist(), saved["rows"], strict=True):
             if found.get("kind") in ("cells", "buckets", "countdown"):

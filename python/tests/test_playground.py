@@ -176,6 +176,7 @@ def test_a_live_session_reports_new_output(worker: Worker, pages: Pages) -> None
     assert "compared" in json.loads(worker.sample(sys._getframe()))["printed"]
 
 
+@pytest.mark.long
 def test_a_subclass_of_the_swarm_runs(worker: Worker, pages: Pages) -> None:
     solution = (_files.TASKS / "block-picker" / _files.REFERENCE).read_text("utf-8")
     assert ask(worker, pages["assignment-block-picker"], "test", solution)["verdict"] == "passed"
@@ -329,6 +330,7 @@ def test_a_counterexample_prints_sets_in_sorted_order() -> None:
 
 
 @pytest.mark.untraced
+@pytest.mark.long
 def test_the_page_of_the_manual_finds_the_membership_bug(pages: Pages, worker: Worker) -> None:
     page = pages["raft-membership"]
     assert "play/raft-membership.html" in (ROOT / "docs/hunting.md").read_text("utf-8")
@@ -342,8 +344,10 @@ def test_the_page_of_the_manual_finds_the_membership_bug(pages: Pages, worker: W
     ("name", "default", "worse"),
     [
         ("kademlia", "return candidates[0]", "return candidates[-1]"),
-        ("kademlia", "alpha = 2", "alpha = 1"),
-        ("swarm", "min(offered, key=file.copies)", "min(offered)"),
+        pytest.param("kademlia", "alpha = 2", "alpha = 1", marks=pytest.mark.long),
+        pytest.param(
+            "swarm", "min(offered, key=file.copies)", "min(offered)", marks=pytest.mark.long
+        ),
     ],
 )
 def test_an_edited_decision_takes_longer(
@@ -363,7 +367,9 @@ def test_an_edited_decision_takes_longer(
     [
         ("kademlia", "alpha = 2", "alpha = 0", "no lookup finishes"),
         ("kademlia", "candidates[0]", "candidates", "the list [p0]: return one of p0"),
-        ("swarm", "return waiting[0]", "return None", "0 of 7 receivers"),
+        pytest.param(
+            "swarm", "return waiting[0]", "return None", "0 of 7 receivers", marks=pytest.mark.long
+        ),
     ],
 )
 def test_an_edited_decision_that_stalls_is_explained(
@@ -380,7 +386,7 @@ def test_an_edited_swarm_that_only_reciprocates_never_starts(pages: Pages, worke
     assert "only 0 of 2" in ask(worker, pages["swarm"], "run", text)["summary"]
 
 
-@pytest.mark.parametrize("name", ["kademlia", "swarm"])
+@pytest.mark.parametrize("name", ["kademlia", pytest.param("swarm", marks=pytest.mark.long)])
 @pytest.mark.parametrize(
     ("do", "verdict"), [("check", "held"), ("live", "live"), ("sandbox", "live")]
 )

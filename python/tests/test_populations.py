@@ -182,7 +182,11 @@ def test_a_random_crash_takes_peers_that_have_arrived() -> None:
 
 
 @DHTS
-@pytest.mark.parametrize("bootstrap", [[0], [5], [3, 9]], ids=str)
+@pytest.mark.parametrize(
+    "bootstrap",
+    [pytest.param([0], marks=pytest.mark.long), pytest.param([5], marks=pytest.mark.long), [3, 9]],
+    ids=str,
+)
 def test_peers_join_through_the_bootstrap_peers(protocol: Any, bootstrap: list[int]) -> None:
     join: Any = {"bootstrap": bootstrap, "contacts": 1}
     sim = pg.Scenario(protocol=protocol, peers=12, duration=15, join=join).start()
