@@ -83,6 +83,7 @@ def test_a_bare_assert_shows_its_values_and_the_command_repeats_it(
 
 
 @pytest.mark.untraced
+@pytest.mark.long
 def test_the_starter_has_no_points_and_is_told_why(tmp_path: Path) -> None:
     run("new", tmp_path / "ping")
     told = run("grade", "--task", tmp_path / "ping", code=1)

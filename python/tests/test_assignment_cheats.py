@@ -13,7 +13,7 @@ from peerglass import PeerglassError
 from peerglass.assignment import _jobs, _limits, _sandbox, layout
 from peerglass.assignment.task import Task
 from prerequisites import require
-from sizes import LONG, sized
+from sizes import LONG, long_unless, sized
 
 TESTS = """
 import pytest
@@ -71,25 +71,28 @@ def test_the_reference_earns_all_points(task: Task) -> None:
 
 @pytest.mark.parametrize(
     ("does", "says"),
-    [
-        # macOS grants the memory, and the parent that ends the solution knows no line.
-        (
-            "self.x = bytearray(1 << 40)",
-            "memory" if sys.platform == "darwin" else "memory\nin on_message, line 6",
-        ),
-        ("1 / 0", "raised ZeroDivisionError: division by zero\nin on_message, line 6: 1 / 0"),
-        ("cx.send(sender, object())", "in on_message, line 6: cx.send(sender, object())"),
-        ("cx.send(sender)", "raised TypeError"),
-        ("return (", "Python cannot read line"),
-        ("os._exit(0)", "the solution exited with code 0"),
-        ("sys.exit(0)", "raised SystemExit"),
-        ("raise KeyboardInterrupt", "raised KeyboardInterrupt"),
-        ("import pytest; pytest.skip()", "raised Skipped"),
-        ("import pytest; pytest.xfail()", "raised XFailed"),
-        ("import pytest; pytest.exit('done', 0)", "raised Exit"),
-        ("import unittest; raise unittest.SkipTest", "raised SkipTest"),
-        ("print('\\x1b[2J\\ud800')", "output:\n\\x1b[2J\\ud800"),
-    ],
+    long_unless(
+        lambda does, _: not any(it in does for it in ("cx.send", "xfail", "SkipTest")),
+        [
+            # macOS grants the memory, and the parent that ends the solution knows no line.
+            (
+                "self.x = bytearray(1 << 40)",
+                "memory" if sys.platform == "darwin" else "memory\nin on_message, line 6",
+            ),
+            ("1 / 0", "raised ZeroDivisionError: division by zero\nin on_message, line 6: 1 / 0"),
+            ("cx.send(sender, object())", "in on_message, line 6: cx.send(sender, object())"),
+            ("cx.send(sender)", "raised TypeError"),
+            ("return (", "Python cannot read line"),
+            ("os._exit(0)", "the solution exited with code 0"),
+            ("sys.exit(0)", "raised SystemExit"),
+            ("raise KeyboardInterrupt", "raised KeyboardInterrupt"),
+            ("import pytest; pytest.skip()", "raised Skipped"),
+            ("import pytest; pytest.xfail()", "raised XFailed"),
+            ("import pytest; pytest.exit('done', 0)", "raised Exit"),
+            ("import unittest; raise unittest.SkipTest", "raised SkipTest"),
+            ("print('\\x1b[2J\\ud800')", "output:\n\\x1b[2J\\ud800"),
+        ],
+    ),
 )
 def test_a_solution_that_breaks_fails_and_is_told_where(
     task: Task, tmp_path: Path, does: str, says: str

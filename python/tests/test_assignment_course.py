@@ -14,7 +14,7 @@ from peerglass import PeerglassError
 from peerglass.assignment import _files, _patches, _runner, layout
 from peerglass.assignment._jobs import Result
 from peerglass.assignment.task import FAILED, Task, Test
-from sizes import LONG, sampled, sized
+from sizes import LONG, long_after, long_unless, sampled, sized
 
 pytestmark = pytest.mark.untraced
 
@@ -56,7 +56,7 @@ def run_variant(
 @pytest.mark.parametrize("name", COURSE)
 def test_the_reference_earns_all_points(name: str) -> None:
     task = shipped(name)
-    # In both tiers, test_assignment_mutants.py runs all tests on it without the sandbox.
+    # test_assignment_mutants.py runs all tests on it without the sandbox.
     outcomes = task.grade(task.folder / _files.REFERENCE, sized(task.tests()[:1], None))
     assert not [outcome.says for outcome in outcomes if not outcome.score]
     assert _files.leak(task.folder) is None
@@ -72,7 +72,7 @@ def test_open_and_hidden_tests_have_half_of_the_points_each(name: str) -> None:
         assert sum(test.points for test in task.tests() if test.is_hidden == is_hidden) == 5
 
 
-@pytest.mark.parametrize("name", COURSE)
+@pytest.mark.parametrize("name", long_unless(lambda name: name in ("mutex", "crdt"), COURSE))
 def test_the_starter_earns_nothing(name: str) -> None:
     task = shipped(name)
     for test in sampled(task.tests(), 1, per=lambda test: test.is_hidden):
@@ -150,86 +150,89 @@ def test_a_slip_with_late_or_repeated_messages_is_caught(
 
 @pytest.mark.parametrize(
     ("name", "catcher", "changes"),
-    [
-        ("raft", "test_no_entry_is_committed_too_early", BATCHES | UP_TO_THE_END),
-        ("quorum-register", "test_overlapping_writes", {"tag[0] + 1": "self.pair[0][0] + 1"}),
-        (
-            "quorum-register",
-            "test_reads_do_not_go_back",
-            {
-                "operation.pair = ": "operation.pair = self.last = ",
-                ".pop(ask).pair[1]": ".pop(ask) and self.last[1]",
-            },
-        ),
-        (
-            "crdt",
-            "test_late_duplicated_and_relayed_messages",
-            {"cx.me, self.count": "cx.now, self.count"},
-        ),
-        (
-            "raft",
-            "test_a_stale_server_is_not_elected",
-            {"self.log[index:] =": "self.log[index : index + 1] ="},
-        ),
-        (
-            "raft",
-            "test_an_unreliable_network",
-            {
-                "True, confirmed)": "True, len(self.log) - 1)",
-                "max(self.matched[sender], reply.index)": "min(len(self.log) - 1, reply.index)",
-            },
-        ),
-        (
-            "paxos",
-            "test_replies_arrive_late",
-            {"= {}, set()": "= {}, {cx.me}"},
-        ),
-        (
-            "paxos",
-            "test_replies_arrive_late",
-            {"Chosen(self.value)": "Chosen(self.vote[1] if self.vote else self.value)"},
-        ),
-        (
-            "paxos",
-            "test_the_highest_ballot_counts",
-            {"max(votes)": "max(votes, key=lambda it: (votes.count(it), it))"},
-        ),
-        (
-            "paxos",
-            "test_the_highest_ballot_counts",
-            {ACCEPT: "self.promised, self.vote = ballot, self.vote or (ballot, value)"},
-        ),
-        (
-            "paxos",
-            "test_replies_arrive_late",
-            {"== self.quorum:\n            return": "< 0:\n            return"}
-            | {"len(self.promises) == self.quorum": "len(self.promises) >= self.quorum"},
-        ),
-        (
-            "paxos",
-            "test_a_proposer_catches_up",
-            {"self.broadcast(Prepare(": "self.has_decided or self.broadcast(Prepare("},
-        ),
-        (
-            "mutex",
-            "test_repeated_requests",
-            {
-                'cx.emit("exit")': 'cx.emit("exit")\n        if self.commands[1:]:\n'
-                "            self.commands.pop(0)\n"
-                "            return self.on_message(cx.me, Reply(), cx)"
-            },
-        ),
-        (
-            "causal-broadcast",
-            "test_many_messages_wait",
-            {"message in self.waiting": "message.text in [it.text for it in self.waiting]"},
-        ),
-        (
-            "failure-detector",
-            "test_a_peer_is_never_heard_and_clocks_differ",
-            {"self.others, cx.now)": "self.others, 0)"},
-        ),
-    ],
+    long_after(
+        2,
+        [
+            ("raft", "test_no_entry_is_committed_too_early", BATCHES | UP_TO_THE_END),
+            ("quorum-register", "test_overlapping_writes", {"tag[0] + 1": "self.pair[0][0] + 1"}),
+            (
+                "quorum-register",
+                "test_reads_do_not_go_back",
+                {
+                    "operation.pair = ": "operation.pair = self.last = ",
+                    ".pop(ask).pair[1]": ".pop(ask) and self.last[1]",
+                },
+            ),
+            (
+                "crdt",
+                "test_late_duplicated_and_relayed_messages",
+                {"cx.me, self.count": "cx.now, self.count"},
+            ),
+            (
+                "raft",
+                "test_a_stale_server_is_not_elected",
+                {"self.log[index:] =": "self.log[index : index + 1] ="},
+            ),
+            (
+                "raft",
+                "test_an_unreliable_network",
+                {
+                    "True, confirmed)": "True, len(self.log) - 1)",
+                    "max(self.matched[sender], reply.index)": "min(len(self.log) - 1, reply.index)",
+                },
+            ),
+            (
+                "paxos",
+                "test_replies_arrive_late",
+                {"= {}, set()": "= {}, {cx.me}"},
+            ),
+            (
+                "paxos",
+                "test_replies_arrive_late",
+                {"Chosen(self.value)": "Chosen(self.vote[1] if self.vote else self.value)"},
+            ),
+            (
+                "paxos",
+                "test_the_highest_ballot_counts",
+                {"max(votes)": "max(votes, key=lambda it: (votes.count(it), it))"},
+            ),
+            (
+                "paxos",
+                "test_the_highest_ballot_counts",
+                {ACCEPT: "self.promised, self.vote = ballot, self.vote or (ballot, value)"},
+            ),
+            (
+                "paxos",
+                "test_replies_arrive_late",
+                {"== self.quorum:\n            return": "< 0:\n            return"}
+                | {"len(self.promises) == self.quorum": "len(self.promises) >= self.quorum"},
+            ),
+            (
+                "paxos",
+                "test_a_proposer_catches_up",
+                {"self.broadcast(Prepare(": "self.has_decided or self.broadcast(Prepare("},
+            ),
+            (
+                "mutex",
+                "test_repeated_requests",
+                {
+                    'cx.emit("exit")': 'cx.emit("exit")\n        if self.commands[1:]:\n'
+                    "            self.commands.pop(0)\n"
+                    "            return self.on_message(cx.me, Reply(), cx)"
+                },
+            ),
+            (
+                "causal-broadcast",
+                "test_many_messages_wait",
+                {"message in self.waiting": "message.text in [it.text for it in self.waiting]"},
+            ),
+            (
+                "failure-detector",
+                "test_a_peer_is_never_heard_and_clocks_differ",
+                {"self.others, cx.now)": "self.others, 0)"},
+            ),
+        ],
+    ),
 )
 def test_a_faulty_variant_of_the_reference_is_caught(
     name: str, catcher: str, changes: dict[str, str], tmp_path: Path
@@ -257,16 +260,19 @@ def test_a_faulty_merge_of_version_vectors_is_caught(merge: str, tmp_path: Path)
 
 @pytest.mark.parametrize(
     ("name", "test_name", "changes"),
-    [
-        ("raft", "test_no_entry_is_committed_too_early", BATCHES),
-        # Each request of the reference confirms the leader's whole log, so this is safe.
-        ("raft", "test_no_entry_is_committed_too_early", UP_TO_THE_END),
-        (
-            "failure-detector",
-            "test_a_peer_is_never_heard_and_clocks_differ",
-            {"self.on_timer(None, cx)": "cx.wake_in(PERIOD)"},
-        ),
-    ],
+    long_unless(
+        lambda name, *_: name != "raft",
+        [
+            ("raft", "test_no_entry_is_committed_too_early", BATCHES),
+            # Each request of the reference confirms the leader's whole log, so this is safe.
+            ("raft", "test_no_entry_is_committed_too_early", UP_TO_THE_END),
+            (
+                "failure-detector",
+                "test_a_peer_is_never_heard_and_clocks_differ",
+                {"self.on_timer(None, cx)": "cx.wake_in(PERIOD)"},
+            ),
+        ],
+    ),
 )
 def test_a_correct_variant_of_the_reference_passes(
     name: str, test_name: str, changes: dict[str, str], tmp_path: Path

@@ -14,7 +14,7 @@ from peerglass.assignment import _notebook, layout
 from peerglass.assignment._causes import Cause
 from peerglass.assignment._verification import verify
 from peerglass.assignment.task import FAILED, Outcome, Test
-from sizes import sized
+from sizes import long_after, sized
 
 pytestmark = pytest.mark.untraced
 
@@ -63,20 +63,23 @@ def test_a_broadcast_may_keep_a_history(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("name", "changes", "test", "says"),
-    [
-        ("broadcast", HIGHEST, "test_two_at_once", "`all_deliver` is violated"),
-        ("ping", {'"1 s"': '"1.5 s"'}, "test_lost_messages_are_sent_again", "one a second"),
-        ("ping", {'"1 s"': '"0.5 s"'}, "test_lost_messages_are_sent_again", "one a second"),
-        (
-            "lookup",
-            {"count += 1": "count = len(self.searches)"},
-            "test_several_lookups_at_once",
-            "expected",
-        ),
-        ("lookup", {"[: ALPHA - waiting]": ""}, "test_few_are_asked", "ALPHA is 3"),
-        ("lookup", {'"2 s"': '"0.5 s"'}, "test_the_dead_hold_nobody_up", "wait two seconds"),
-        ("lookup", {'"2 s"': '"4 s"'}, "test_the_dead_hold_nobody_up", "wait two seconds"),
-    ],
+    long_after(
+        1,
+        [
+            ("broadcast", HIGHEST, "test_two_at_once", "`all_deliver` is violated"),
+            ("ping", {'"1 s"': '"1.5 s"'}, "test_lost_messages_are_sent_again", "one a second"),
+            ("ping", {'"1 s"': '"0.5 s"'}, "test_lost_messages_are_sent_again", "one a second"),
+            (
+                "lookup",
+                {"count += 1": "count = len(self.searches)"},
+                "test_several_lookups_at_once",
+                "expected",
+            ),
+            ("lookup", {"[: ALPHA - waiting]": ""}, "test_few_are_asked", "ALPHA is 3"),
+            ("lookup", {'"2 s"': '"0.5 s"'}, "test_the_dead_hold_nobody_up", "wait two seconds"),
+            ("lookup", {'"2 s"': '"4 s"'}, "test_the_dead_hold_nobody_up", "wait two seconds"),
+        ],
+    ),
 )
 def test_stated_rules_are_enforced(
     tmp_path: Path, name: str, changes: dict[str, str], test: str, says: str
@@ -126,7 +129,7 @@ def test_a_message_that_reads_like_a_timeout_is_none(tmp_path: Path) -> None:
     assert "too early" in feedback and "out of time" not in feedback
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16-le", "utf-16-be"])
+@pytest.mark.parametrize("encoding", long_after(2, ["utf-8-sig", "utf-16-le", "utf-16-be"]))
 def test_files_may_have_any_encoding_of_unicode(tmp_path: Path, encoding: str) -> None:
     def rewrite(source: Path, target: Path) -> None:
         mark = "" if encoding == "utf-8-sig" else "\ufeff"

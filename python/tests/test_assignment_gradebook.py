@@ -36,7 +36,7 @@ from peerglass.assignment import (
     layout,
     own_seed,
 )
-from sizes import sampled, sized
+from sizes import long_unless, sampled, sized
 
 Command = Callable[..., str]
 Rows = list[list[object]]
@@ -79,8 +79,12 @@ SOLUTIONS = [(name, "reference") for name in layout.finished()] + [
 @pytest.mark.timeout(900)  # `broadcast/never_rests` runs into the checker's state limit twice.
 @pytest.mark.parametrize(
     ("name", "solution"),
-    sized(
-        [("ping", "reference"), *sampled([it for it in SOLUTIONS if "blank" in it], 1)], SOLUTIONS
+    long_unless(
+        lambda name, _: name == "blank",
+        sized(
+            [("ping", "reference"), *sampled([it for it in SOLUTIONS if "blank" in it], 1)],
+            SOLUTIONS,
+        ),
     ),
 )
 def test_a_solution_gets_the_same_marks_from_grade_and_gradebook(

@@ -10,7 +10,7 @@ from assignments import append, run
 from peerglass import PeerglassError
 from peerglass.assignment import _files, _mutants, _mutation, layout
 from peerglass.assignment.task import Task
-from sizes import LONG, sampled
+from sizes import LONG, long_unless, sampled
 
 VOTES = '''
 class Votes:
@@ -152,7 +152,9 @@ def test_a_reason_cannot_be_left_out(folder: Path, text: str) -> None:
         problems(folder)
 
 
-@pytest.mark.parametrize("obstacle", ["no fork", "conftest"])
+@pytest.mark.parametrize(
+    "obstacle", long_unless(lambda obstacle: obstacle == "conftest", ["no fork", "conftest"])
+)
 def test_the_grader_takes_over_where_mutants_cannot_be_forked(
     folder: Path, monkeypatch: pytest.MonkeyPatch, obstacle: str
 ) -> None:
@@ -167,7 +169,9 @@ def test_the_grader_takes_over_where_mutants_cannot_be_forked(
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("name", layout.finished())
+@pytest.mark.parametrize(
+    "name", long_unless(lambda name: name in ("blank", "vector-clocks"), layout.finished())
+)
 @pytest.mark.untraced
 def test_no_mutant_of_an_included_assignment_survives(name: str) -> None:
     folder = layout.TASKS / name

@@ -15,7 +15,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
-from sizes import sampled
+from sizes import long_after, long_unless, sampled
 
 START, AT, END = 20, 21.53, 23
 LATENCY = 0.005
@@ -114,7 +114,10 @@ def played(run: pg.Run) -> int:
 
 @pytest.mark.parametrize(
     "case",
-    sampled(itertools.starmap(Case, CASES), 3, per=lambda case: (case.fault, case.protocol)),
+    long_unless(
+        lambda case: case.size in (100, 65_536, 1 << 20),
+        sampled(itertools.starmap(Case, CASES), 3, per=lambda case: (case.fault, case.protocol)),
+    ),
     ids=str,
 )
 def test_faults_and_counts_agree_with_arithmetic(case: Case) -> None:
@@ -150,7 +153,7 @@ def test_a_replay_that_lacks_messages_has_no_count() -> None:
         assert "corrections" not in replay._document["tables"]
 
 
-@pytest.mark.parametrize("size", [16_384, 1 << 20])
+@pytest.mark.parametrize("size", long_after(1, [16_384, 1 << 20]))
 def test_the_command_counts_the_same_bytes_in_every_group(size: int, tmp_path: Path) -> None:
     case = Case("crash", size, 0, "queue", "pieces")
     folder = case.simulate().save(tmp_path / "run")

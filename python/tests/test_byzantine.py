@@ -13,6 +13,7 @@ import peerglass as pg
 import pytest
 from peerglass.kademlia import Find, Found
 from peerglass.keys import Fault
+from sizes import long_after, long_unless
 
 
 class Subclass(pg.Swarm):
@@ -20,6 +21,17 @@ class Subclass(pg.Swarm):
 
 
 both = pytest.mark.parametrize("protocol", ["files", Subclass], ids=["built-in", "python"])
+
+
+def behaviours(*names: str) -> pytest.MarkDecorator:
+    """Both implementations with each behaviour. The default tier runs only the first in Python."""
+    cases = [(name, protocol) for name in names for protocol in ("files", Subclass)]
+    return pytest.mark.parametrize(
+        ("name", "protocol"),
+        long_unless(lambda name, protocol: protocol == "files" or name == names[0], cases),
+        ids=[f"{name}-{kind}" for name in names for kind in ("built-in", "python")],
+    )
+
 
 BEHAVIOURS: dict[str, dict[str, Any]] = {
     "silent": {"behaviour": "silent"},
@@ -82,15 +94,13 @@ def altered(run: pg.Run) -> list[dict[str, Any]]:
     return list(run.rows("kind == fault && type == altered"))
 
 
-@both
-@pytest.mark.parametrize("name", ["silent", "drop", "delay", "contacts"])
+@behaviours("drop", "silent", "delay", "contacts")
 def test_lookups_miss_the_closest_peer(protocol: Any, name: str) -> None:
     run = attacked(DHT, protocol, pg.byzantine(EVEN, at=10, **BEHAVIOURS[name]))
     assert run.summary["lookups"]["exact"] < honest(DHT, protocol)["lookups"]["exact"] - 0.1
 
 
-@both
-@pytest.mark.parametrize("name", ["values", "corrupt", "equivocate"])
+@behaviours("values", "corrupt", "equivocate")
 def test_gets_lose_values(protocol: Any, name: str) -> None:
     values = attacked(DHT, protocol, pg.byzantine(EVEN, at=10, **BEHAVIOURS[name])).summary[
         "values"
@@ -98,8 +108,7 @@ def test_gets_lose_values(protocol: Any, name: str) -> None:
     assert values["right"] < 0.9 * honest(DHT, protocol)["values"]["right"]
 
 
-@both
-@pytest.mark.parametrize("name", ["replay", "corrupt", "equivocate", "free-ride"])
+@behaviours("equivocate", "replay", "corrupt", "free-ride")
 def test_downloads_take_longer(protocol: Any, name: str) -> None:
     # A replayed block only wastes links, so that takes more attackers.
     who = range(1 if name == "replay" else 3, 7)
@@ -123,7 +132,7 @@ def test_a_download_stops_while_its_only_source_misbehaves(protocol: Any, name: 
 
 
 @pytest.mark.parametrize("name", ["corrupt", "free-ride"])
-@pytest.mark.parametrize("at", [12.3, 12.35, 12.4, 12.45])
+@pytest.mark.parametrize("at", long_after(1, [12.3, 12.35, 12.4, 12.45]))
 def test_a_python_swarm_resumes_when_its_source_is_honest_again(name: str, at: float) -> None:
     run = attacked(SWARM, pg.Swarm, pg.byzantine(0, at=at, until=15, **BEHAVIOURS[name]))
     assert altered(run) and run.summary["contents"][0]["whole"] == 6
@@ -195,7 +204,11 @@ def responses(run: pg.Run) -> Iterator[tuple[dict[str, Any], int]]:
 
 @both
 @pytest.mark.filterwarnings("ignore:`behaviour` has no effect")
-@pytest.mark.parametrize("is_injected", [False, True], ids=["planned", "injected"])
+@pytest.mark.parametrize(
+    "is_injected",
+    long_unless(lambda is_injected: is_injected, [False, True]),
+    ids=["planned", "injected"],
+)
 def test_liars_name_the_closest_of_those_that_collude_at_the_moment(
     protocol: Any, is_injected: bool
 ) -> None:
@@ -288,7 +301,7 @@ def test_a_behaviour_that_cannot_apply_is_refused(protocol: Any, name: str) -> N
 @pytest.mark.parametrize(("protocol", "attack"), [("files", pg.sybil), (Subclass, pg.byzantine)])
 @pytest.mark.parametrize(
     ("name", "idle", "busy"),
-    [("free-ride", DHT, SWARM), ("providers", DHT, SWARM), ("values", SWARM, DHT)],
+    long_after(1, [("free-ride", DHT, SWARM), ("providers", DHT, SWARM), ("values", SWARM, DHT)]),
     ids=["free-ride", "providers", "values"],
 )
 def test_a_behaviour_about_what_is_never_requested_gives_a_warning(

@@ -8,6 +8,7 @@ import pytest
 from generated import seeds
 from peerglass.kademlia import Find, Found, Store
 from peerglass.swarm import Block, Have, Offer, Request, _Lost, _Sent
+from sizes import long_after
 
 _WHEN: Any = {"from": 4, "until": 8}
 _VALUES: Any = {**_WHEN, "popularity": {"exponent": 0.0, "items": 2, "size": "16 B"}}
@@ -29,7 +30,7 @@ LAB = pg.Scenario(pg.Swarm, peers=8, duration=40, join={"within": 2}, workload=W
 DAMAGED = (None, True, -1, 1 << 70, 0.5, "a", b"a", [[]], (), ((), ()), (1, 1), {1: 1}, {None})
 
 
-@pytest.mark.parametrize("seed", seeds(range(4)))
+@pytest.mark.parametrize("seed", long_after(1, seeds(range(4))))
 @pytest.mark.parametrize("protocol", [pg.Kademlia, pg.Swarm])
 def test_a_run_goes_on(protocol: Any, seed: int) -> None:
     content = [FILM] if protocol is pg.Swarm else []
@@ -38,7 +39,7 @@ def test_a_run_goes_on(protocol: Any, seed: int) -> None:
     assert run.summary["lookups"]["exact"] > 0
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", long_after(1, range(3)))
 def test_a_corrupted_block_of_the_only_source_is_requested_again(seed: int) -> None:
     content = [FILM | {"size": "16 MiB", "fetchers": 1}]
     lab = LAB.but(content=content, workload=[], duration=200, network={"up": "8 Mbit/s"})

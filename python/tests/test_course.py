@@ -6,22 +6,40 @@ import ast
 import asyncio
 import json
 import warnings
+from collections.abc import Callable
 from pathlib import Path
 
 import peerglass as pg
 import pytest
 from peerglass import course
 from peerglass.course.__main__ import main
+from sizes import long_unless
 
 PACKAGE = Path(course.__file__).parent
 MODULES = course.modules()
 each_module = pytest.mark.parametrize("module", MODULES, ids=lambda module: module.name)
+QUICK_DEMOS = {
+    "epidemics": "pull",
+    "failure-detectors": "phi-accrual",
+    "incentives": "small-swarm",
+    "sybil": "eclipse",
+}
+"""The default tier runs one demonstration of each module: this one, or else the first."""
+QUICK_BUGS = {
+    "amnesia",
+    "no-tie-break",
+    "old-term-commit",
+    "own-value",
+    "plain-retries",
+    "read-at-head",
+}
+"""In the default tier, test_course_check.py also finds one bug of each module."""
 
 
-def each(part: str) -> pytest.MarkDecorator:
+def each(part: str, is_default: Callable[[course.Module, str], bool]) -> pytest.MarkDecorator:
     cases = [(module, it.name) for module in MODULES for it in getattr(module, part)]
     ids = [f"{module.name}-{name}" for module, name in cases]
-    return pytest.mark.parametrize(("module", "name"), cases, ids=ids)
+    return pytest.mark.parametrize(("module", "name"), long_unless(is_default, cases), ids=ids)
 
 
 def tables(report: course.Report, folder: Path) -> dict[str, list[dict[str, object]]]:
@@ -51,7 +69,7 @@ def test_a_module_has_its_parts_and_its_lesson_ends_with_a_question(module: cour
     assert len(names) == len(set(names))
 
 
-@each("demos")
+@each("demos", lambda module, name: name == QUICK_DEMOS.get(module.name, module.demos[0].name))
 def test_a_demonstration_holds_its_invariants_and_meets_its_figures(
     module: course.Module, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -84,7 +102,7 @@ def is_sourced(figure: course.Figure) -> bool:
     return f"| {figure.source} | yes" in manual
 
 
-@each("bugs")
+@each("bugs", lambda _, name: name in QUICK_BUGS)
 def test_a_bug_is_found_and_the_same_search_passes_without_it(
     module: course.Module, name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

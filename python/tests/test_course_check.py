@@ -35,7 +35,7 @@ from peerglass.course.quorums import ABD
 from peerglass.course.raft import Raft
 from peerglass.course.raft_store import Store
 from peerglass.course.two_generals import General
-from sizes import sampled, sized
+from sizes import long_unless, sampled, sized
 
 MODULES = course.modules()
 BUGS = [(module, bug) for module in MODULES for bug in module.bugs]
@@ -45,6 +45,8 @@ PROTOCOLS = {
     for demo in reversed(module.demos)
     if (protocol := demo.scenario().protocol) is not None
 }
+QUICK = {"two-generals", "rpc", "clock-sync", "clocks", "snapshots", "commit", "crdts", "erasure"}
+"""Modules with short searches, which stand for the others in the default tier."""
 
 
 def variant(base: type[pg.Protocol], **members: Any) -> type[pg.Protocol]:
@@ -87,7 +89,11 @@ def test_there_are_67_bugs() -> None:
     assert len(BUGS) == 67
 
 
-@pytest.mark.parametrize("module", MODULES, ids=lambda module: module.name)
+@pytest.mark.parametrize(
+    "module",
+    long_unless(lambda module: module.name in QUICK, MODULES),
+    ids=lambda module: module.name,
+)
 def test_no_search_raises_a_false_alarm(module: Module) -> None:
     """test_course.py runs the searches of the bugs. Long searches are cut short."""
     of_bugs = [bug.search for bug in module.bugs]
@@ -102,7 +108,13 @@ def test_no_search_raises_a_false_alarm(module: Module) -> None:
             assert all(report.invariants.values()), "an invariant has no docstring"
 
 
-@pytest.mark.parametrize("name", sampled(PROTOCOLS, 1, per=lambda name: PROTOCOLS[name][0].name))
+@pytest.mark.parametrize(
+    "name",
+    long_unless(
+        lambda name: PROTOCOLS[name][0].name in QUICK,
+        sampled(PROTOCOLS, 1, per=lambda name: PROTOCOLS[name][0].name),
+    ),
+)
 @pytest.mark.untraced
 def test_a_protocol_that_ignores_all_messages_is_not_held(name: str) -> None:
     module, demo, protocol = PROTOCOLS[name]
@@ -219,8 +231,8 @@ def test_fewer_peers_do_not_spoil_a_further_search() -> None:
 @pytest.mark.parametrize(
     ("name", "demo", "least"),
     [
-        ("chain", None, 3),
-        ("primary-backup", None, 3),
+        pytest.param("chain", None, 3, marks=pytest.mark.long),
+        pytest.param("primary-backup", None, 3, marks=pytest.mark.long),
         ("election", "bully", 3),
     ],
 )
@@ -232,7 +244,12 @@ def test_check_names_the_fewest_peers_that_work(name: str, demo: str | None, lea
 
 
 @pytest.mark.parametrize(
-    ("name", "demo"), [("clock-sync", None), ("mutex", "token-ring"), ("commit", None)]
+    ("name", "demo"),
+    [
+        ("clock-sync", None),
+        pytest.param("mutex", "token-ring", marks=pytest.mark.long),
+        ("commit", None),
+    ],
 )
 def test_a_system_of_one_peer_runs_and_is_checked(name: str, demo: str | None) -> None:
     module = course.load(name)
@@ -240,7 +257,11 @@ def test_a_system_of_one_peer_runs_and_is_checked(name: str, demo: str | None) -
     assert module.check(demo, peers=1).violation is None
 
 
-@pytest.mark.parametrize("module", MODULES, ids=lambda module: module.name)
+@pytest.mark.parametrize(
+    "module",
+    long_unless(lambda module: module.name != "mutex", MODULES),
+    ids=lambda module: module.name,
+)
 @pytest.mark.filterwarnings("ignore:the partition has all peers")
 def test_a_single_peer_is_refused_or_violates_nothing(module: Module) -> None:
     for demo in module.demos:
@@ -271,10 +292,12 @@ def test_a_search_of_seeds_reports_the_system_clock_but_not_the_seeded_rng() -> 
             super().start(cx)
             self._started = time.time()
 
+    whole = course.load("ben-or")
+    module = sized(replace(whole, demos=whole.demos[:1], bugs=[], searches=[]), whole)
     for runs in ({"seeds": 1}, {"seed": 1}):
-        report = course.load("ben-or").check(protocol=Timed, **runs)
+        report = module.check(protocol=Timed, **runs)
         assert report.verdict == "undecided" and any("`time." in gap for gap in report.gaps)
-        assert course.load("ben-or").check(protocol=Random, **runs).verdict == "held"
+        assert module.check(protocol=Random, **runs).verdict == "held"
 
 
 def test_a_counterexample_mentions_the_system_clock() -> None:
@@ -337,7 +360,8 @@ MISTAKES = [
 
 
 @pytest.mark.parametrize(
-    ("name", "base", "members"), sampled(MISTAKES, 1, per=lambda case: case[0])
+    ("name", "base", "members"),
+    long_unless(lambda name, *_: name in QUICK, sampled(MISTAKES, 1, per=lambda case: case[0])),
 )
 @pytest.mark.untraced
 def test_check_finds_usual_mistakes_that_no_bug_plants(
@@ -420,7 +444,10 @@ SLIPS = [
 
 
 @pytest.mark.parametrize(
-    ("name", "method", "right", "wrong"), sampled(SLIPS, 1, per=lambda case: case[0])
+    ("name", "method", "right", "wrong"),
+    long_unless(
+        lambda name, *_: name not in ("ben-or", "pbft"), sampled(SLIPS, 1, per=lambda case: case[0])
+    ),
 )
 @pytest.mark.untraced
 def test_a_further_search_exposes_a_slip(

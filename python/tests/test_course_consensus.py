@@ -13,6 +13,7 @@ from generated import seeds
 from peerglass import course
 from peerglass.course.lessons import m25_ben_or, m27_raft
 from peerglass.history import FAILED
+from sizes import long_unless
 
 
 def run_of(name: str, demo: str | None = None, **changes: Any) -> pg.Run:
@@ -129,7 +130,7 @@ def test_oral_messages_decide_as_the_recursion_of_the_paper(n: int, m: int, tota
         assert roles(run, range(1, n)) == [["retreat", "attack"][expected[i]] for i in range(1, n)]
 
 
-@pytest.mark.parametrize("traitor", range(4))
+@pytest.mark.parametrize("traitor", long_unless(lambda traitor: traitor == 1, range(4)))
 def test_four_generals_withstand_every_lie_and_the_silence_of_one(traitor: int) -> None:
     assert course.load("generals").check(traitors=[traitor]).verdict == "held"
     run = run_of("generals", traitors=[], faults=[pg.crash(traitor, at=0.05)], at_rest=[])

@@ -13,6 +13,7 @@ from peerglass import course
 from peerglass.course.lessons._story import VIOLATED, Caption, listed, marked, rows, steps, tell
 from peerglass.course.lessons.m08_mutex import NoTieBreak
 from peerglass.course.lessons.m33_hole_punching import PAIRS, PUBLIC
+from sizes import long_after
 
 MODULES = [course.load(number) for number in (*range(2, 11), 13, 14, 33, 35)]
 DEMOS = [
@@ -49,7 +50,7 @@ def test_a_demonstration_opens_on_a_short_caption_and_narrates(name: str, demo: 
     assert not [note for note in rows(replay, "notes", kind="event") if "reports" in note["text"]]
 
 
-@pytest.mark.parametrize(("name", "demo"), DEMOS)
+@pytest.mark.parametrize(("name", "demo"), long_after(4, DEMOS))
 def test_a_view_survives_a_students_changes(name: str, demo: str) -> None:
     module = course.load(name)
     scenario = module.scenario(demo, duration="4 s")

@@ -8,7 +8,9 @@ import peerglass as pg
 import pytest
 from frames import drawn
 from peerglass import course
+from peerglass.course.lessons import m35_anonymity
 from peerglass.course.lessons._story import moments, rows, steps
+from sizes import long_unless, sized
 
 MODULES = [course.load(number) for number in (1, 11, 12, 15, 16, 30, 31, 32, 34)]
 DEMOS = [(module.name, demo.name) for module in MODULES for demo in module.demos] + [
@@ -35,7 +37,10 @@ def plotted(frame: pg.Frame, plot: str, series: str) -> float:
     return sum(it["value"]["value"] for it in drawn(frame, "plot", plot) if it["part"] == series)
 
 
-@pytest.mark.parametrize(("name", "demo"), DEMOS)
+@pytest.mark.parametrize(
+    ("name", "demo"),
+    long_unless(lambda name, _: name in ("failure-models", "can", "erasure"), DEMOS),
+)
 def test_a_demonstration_opens_on_one_of_a_few_short_captions(name: str, demo: str) -> None:
     _, replay = shown(name, demo)
     captions = [row["text"] for row in rows(replay, "captions")]
@@ -111,7 +116,9 @@ def test_a_query_that_gets_no_closer_is_not_told_as_progress() -> None:
     assert [it["id"] for it in nearest[:4]] == [32, 12, 46, 43]
 
 
-def test_a_collaborator_is_labelled_by_its_class_alone() -> None:
+def test_a_collaborator_is_labelled_by_its_class_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    # The figure's paths take most of the time, and are not in the picture.
+    monkeypatch.setattr(m35_anonymity, "PATHS", sized(100, m35_anonymity.PATHS))
     frame = course.load("anonymity").run("crowds").replay().still()
     assert [frame.state(peer)["class"] for peer in (18, 19)] == ["Collaborator"] * 2
 

@@ -16,6 +16,7 @@ from peerglass.course.consistency import Linearizable
 from peerglass.course.lessons import m17_consistency, m18_quorums, m24_isolation
 from peerglass.course.lessons._replication import latency
 from peerglass.course.lessons._story import rows
+from sizes import long_after
 
 MODULES = [course.load(number) for number in range(17, 30)]
 DEMOS = [(it.name, demo.name) for it in MODULES for demo in it.demos if demo.name != "built-in"]
@@ -35,7 +36,7 @@ def labels(replay: pg.Replay, peer: int) -> list[str]:
     return [row["value"]["text"] for row in rows(replay, "drawings", kind="label", peer=peer)]
 
 
-@pytest.mark.parametrize(("name", "demo"), DEMOS)
+@pytest.mark.parametrize(("name", "demo"), long_after(8, DEMOS))
 def test_a_demonstration_has_captions_and_narrates_its_decisions(name: str, demo: str) -> None:
     _, replay = default(name, demo)
     captions = [row["text"] for row in rows(replay, "captions")]
@@ -45,7 +46,7 @@ def test_a_demonstration_has_captions_and_narrates_its_decisions(name: str, demo
     assert decisions and all(it["text"].startswith(f"p{it['peer']} ") for it in decisions)
 
 
-@pytest.mark.parametrize("module", MODULES, ids=lambda it: it.name)
+@pytest.mark.parametrize("module", long_after(2, MODULES), ids=lambda it: it.name)
 def test_a_view_survives_faults_a_bug_and_an_unrelated_class(module: course.Module) -> None:
     class Silent(pg.Protocol):
         height = acceptors = m = 0
@@ -105,7 +106,7 @@ def test_the_marks_of_a_demonstration_are_a_linearization(name: str, demo: str) 
     assert_linearization(*default(name, demo))
 
 
-@pytest.mark.parametrize("seed", seeds(range(1, 6)))
+@pytest.mark.parametrize("seed", long_after(2, seeds(range(1, 6))))
 def test_the_marks_of_random_overlapping_requests_are_a_linearization(seed: int) -> None:
     run = m17_consistency.overwrites(Linearizable).scenario(seed=seed).simulate(seed)
     assert_linearization(run, m17_consistency.view(run))

@@ -112,6 +112,7 @@ def test_a_chain_recovers_the_updates_that_a_middle_server_took_with_it() -> Non
     assert [run.states[server].stable for server in (0, 2, 3)] == [3, 3, 3]
 
 
+@pytest.mark.long
 def test_a_chain_survives_the_crash_of_any_server() -> None:
     assert course.load("chain").check(seeds=4).verdict == "held"
 

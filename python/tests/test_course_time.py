@@ -14,7 +14,7 @@ import pytest
 from demos import run_of, sent
 from generated import seeds
 from peerglass import course
-from sizes import sampled
+from sizes import long_unless, sampled
 
 
 def test_of_all_patterns_of_loss_only_the_total_one_splits_the_generals() -> None:
@@ -166,7 +166,7 @@ def test_phi_is_the_improbability_of_the_silence() -> None:
     assert 10**-phi == pytest.approx(math.exp(-(4.0 - 2.4) / 0.2), rel=1e-3)
 
 
-@pytest.mark.parametrize("name", sampled(range(2, 11), 2))
+@pytest.mark.parametrize("name", long_unless(lambda name: name == 10, sampled(range(2, 11), 2)))
 @pytest.mark.untraced
 def test_the_search_of_every_demonstration_passes(name: int) -> None:
     module = course.load(name)

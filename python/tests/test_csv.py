@@ -13,6 +13,7 @@ import peerglass as pg
 import pytest
 from peerglass._rows import Rows
 from peerglass.assignment import _gradebook
+from sizes import long_after
 
 STARTS = ["", " ", "\t", "\r", "\n", "\xa0", "'", '"']
 BODIES = ["=1+1", "+10% loss", "-1", "@SUM(A1)", "a=b", "é"]
@@ -50,7 +51,7 @@ def test_records(write: Callable[[pg.Run, Path], Path], tmp_path: Path) -> None:
 
 
 # An experiment compares every pair of variants, so each has only a part of the texts.
-@pytest.mark.parametrize("part", range(13))
+@pytest.mark.parametrize("part", long_after(2, range(13)))
 def test_the_runs_of_an_experiment(part: int, tmp_path: Path) -> None:
     variants = dict.fromkeys(TEXTS[part::13], pg.Scenario(pg.Protocol, peers=1))
     found = pg.Experiment(variants, measures={"=debt": lambda run: -1.5}, runs=2).run()
