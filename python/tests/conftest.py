@@ -97,10 +97,9 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 
 @pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Marks the slow notebooks `long` in a run of all notebooks. Named by path, they still run."""
-    if "notebooks" in config.args:
-        slow = {NOTEBOOKS / name for name in SLOW_NOTEBOOKS}
-        for item in items:
-            if item.path in slow:
-                item.add_marker("long")
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Marks the slow notebooks, which cannot carry a mark themselves."""
+    slow = {NOTEBOOKS / name for name in SLOW_NOTEBOOKS}
+    for item in items:
+        if item.path in slow:
+            item.add_marker("long")

@@ -73,7 +73,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("paths", |_| paths::check()),
     ("links", |_| links::check()),
     ("commands", |_| commands::check()),
-    ("python", |_| python::check()),
+    ("python", |_| python::check(&["Linux"])),
     ("manual", |_| manual::check()),
     ("viewer", |_| viewer::check()),
     ("workflows", |_| platforms::workflows()),
@@ -81,11 +81,14 @@ const CHECKS: &[(&str, Check)] = &[
     ("clippy", |_| clippy()),
     ("lab-only", |_| products::compile_lab_only()),
     ("platforms", |_| platforms::types()),
+    ("python-platforms", |_| {
+        python::check(&["Darwin", "Windows"])
+    }),
     ("docs", |_| docs()),
 ];
 
-/// The checks that compile the workspace once more. They run by name, and in `release-check`.
-pub(crate) const SLOW: [&str; 3] = ["docs", "lab-only", "platforms"];
+/// The checks that take too long for the gate. They run by name, and in `release-check`.
+pub(crate) const SLOW: [&str; 4] = ["docs", "lab-only", "platforms", "python-platforms"];
 
 /// Runs the checks named in `arguments`, or all that are not [`SLOW`].
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {

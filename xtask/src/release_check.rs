@@ -14,7 +14,10 @@ type Part = (&'static str, &'static [&'static str]);
 const PARTS: &[Part] = &[
     ("gate", &["bash .ci/run"]),
     ("rustdoc", &["cargo xtask check docs"]),
-    ("types", &["cargo xtask check lab-only platforms"]),
+    (
+        "types",
+        &["cargo xtask check lab-only platforms python-platforms"],
+    ),
     ("beds", &["cargo xtask test --beds"]),
     ("python-coverage", &["cargo xtask test --python-coverage"]),
     ("long", &["cargo xtask test --long"]),

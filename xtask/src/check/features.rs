@@ -11,6 +11,9 @@ use super::Verdict;
 use crate::test::workspace::SAME_FEATURES;
 use crate::tools::{self, Failure};
 
+/// These are also built apart from the default tier: for every task, and for the beds.
+const BUILT_APART: [&str; 2] = ["xtask", "peerglass-mobile"];
+
 pub(super) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
     let tree = |selection: &[&str]| {
         let mut tree = tools::cargo(&["tree", "--prefix=none", "--format={p} [{f}]"]);
@@ -21,8 +24,11 @@ pub(super) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
     };
     let tests = tree(&["--workspace"])?;
     let mut problems = judge("cargo run", &tree(&["--edges=no-dev"])?, &tests);
-    for package in metadata.workspace_packages() {
-        let name = package.name.as_str();
+    let names = metadata
+        .workspace_packages()
+        .into_iter()
+        .map(|it| it.name.as_str());
+    for name in names.filter(|it| !BUILT_APART.contains(it)) {
         let alone = tree(&[&["--package", name][..], &SAME_FEATURES].concat())?;
         // Only the extension has other features of the program, and it is not built here.
         let alone = alone.lines().filter(|it| !it.starts_with("peerglass v"));

@@ -11,7 +11,8 @@ const RUFF: [&[&str]; 2] = [
     &["format", "--check", "--quiet", "."],
 ];
 
-pub(crate) fn check() -> Result<Verdict, Failure> {
+/// Checks the types as on each of `systems`, which takes a minute for each.
+pub(crate) fn check(systems: &[&str]) -> Result<Verdict, Failure> {
     programs::set_up();
     readers::set_up_python();
     let python = tools::python();
@@ -32,7 +33,7 @@ pub(crate) fn check() -> Result<Verdict, Failure> {
     }
     // Without Node on the path, pyright would download one.
     if programs::is_there("node", "--version") {
-        for system in ["Linux", "Darwin", "Windows"] {
+        for system in systems {
             let mut pyright = module("pyright");
             pyright.args(["--warnings", "--pythonplatform", system]);
             pyright.arg("--pythonpath").arg(&python);

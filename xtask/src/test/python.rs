@@ -13,7 +13,7 @@ use crate::tools::{self, Failure};
 /// pytest's exit code if no test is selected.
 const NO_TESTS: i32 = 5;
 
-/// Runs the selected tests. Named files include their tests in the browser.
+/// Runs the selected tests. A named file runs whole, so that an edit is tried by all its tests.
 pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
     if !tools::python().exists() {
         let why = "Python's packages could not be installed".to_owned();
@@ -71,12 +71,12 @@ fn pytest(selection: &Selection) -> Command {
 }
 
 fn marks(selection: &Selection) -> &'static str {
-    let has_long = selection.tier == Tier::Long || selection.measures_coverage;
+    let has_long =
+        selection.tier == Tier::Long || selection.measures_coverage || !selection.is_unfiltered();
     match selection.python {
         Scope::All if selection.tier == Tier::Beds => "bed",
         Scope::All if has_long => "not bed",
         Scope::All => "not bed and not long",
-        Scope::Only(_) if has_long => "",
-        Scope::Only(_) => "not long",
+        Scope::Only(_) => "",
     }
 }
