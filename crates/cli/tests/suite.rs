@@ -86,9 +86,7 @@ struct Peer {
 
 impl World {
     fn new(case: &Case) -> Result<Self, String> {
-        // The gate holds blocks back, so a fault also interrupts a smaller file.
-        let bytes = sized(case.bytes.min(16 << 20), case.bytes);
-        let content = noise(bytes as usize, "");
+        let content = noise(case.bytes as usize, "");
         let dag = Dag::of_reader(&mut &content[..], &ImportOptions::default()).map_err(text)?;
         let directory = tempfile::tempdir().map_err(text)?;
         let gate = Arc::new(Gate::default());
