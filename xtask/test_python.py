@@ -42,9 +42,9 @@ def installed_extension() -> Path:
     wheel = next(iter(importlib.metadata.distributions(name="peerglass")), None)
     if wheel is None or not (library := Path(str(wheel.locate_file(EXTENSION)))).is_file():
         sys.exit(
-            "error: this Python has no peerglass wheel to take the extension module from. Run "
-            f"`{sys.executable} -m pip install -r xtask/requirements.txt FILE.whl`, or build the "
-            "module with `cargo xtask test python`."
+            "error: this Python has no peerglass wheel to take the extension module from. Use a "
+            "virtual environment after `pip install -r xtask/requirements.txt FILE.whl` in it (see "
+            "CONTRIBUTING.md), or build the module with `cargo xtask test python`."
         )
     manifest = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))
     if wheel.version != (version := manifest["workspace"]["package"]["version"]):

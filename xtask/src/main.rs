@@ -76,27 +76,32 @@ CI's gate runs test, check and compat. The rules behind the checks are in CONTRI
 
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
-    let task = arguments.next();
+    let task = arguments.next().unwrap_or_else(|| "help".to_owned());
     let rest: Vec<String> = arguments.collect();
-    let done = match task.as_deref() {
+    // The scripts behind these two have their own help.
+    let is_script = task == "dist" || rest.iter().any(|it| it == "--platforms");
+    let wants_help = task == "help" || std::env::args().any(|it| it == "--help" || it == "-h");
+    let done = match task.as_str() {
         _ if std::env::var_os(compat::rustdoc::AS_WRAPPER).is_some() => compat::rustdoc::wrap(),
-        Some("check") => check::run(&rest),
-        Some("test") => test::run(&rest),
-        Some("explore") => test::explore::run(&rest),
-        Some("release-check") => release_check::run(&rest),
-        Some("dist") => platforms::dist(&rest),
-        Some("notices") => notices::run(&rest),
-        Some("site") => platforms::site(&rest),
-        Some("manual") => manual::run(&rest),
-        Some("coverage") => coverage::run(&rest),
-        Some("fuzz") => fuzz::run(&rest),
-        Some("bench") => bench::run(&rest),
-        Some("compat") => compat::run(&rest),
-        None | Some("help" | "--help" | "-h") => {
+        _ if wants_help && !is_script => {
             print!("{HELP}");
-            return ExitCode::SUCCESS;
+            Ok(())
         }
-        Some(other) => Err(format!("there is no task `{other}`\n\n{HELP}")),
+        "check" => check::run(&rest),
+        "test" => test::run(&rest),
+        "explore" => test::explore::run(&rest),
+        "release-check" => release_check::run(&rest),
+        "dist" => platforms::dist(&rest),
+        "notices" => notices::run(&rest),
+        "site" => platforms::site(&rest),
+        "manual" => manual::run(&rest),
+        "coverage" => coverage::run(&rest),
+        "fuzz" => fuzz::run(&rest),
+        "bench" => bench::run(&rest),
+        "compat" => compat::run(&rest),
+        other => Err(format!(
+            "there is no task `{other}`: `cargo xtask` lists them"
+        )),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

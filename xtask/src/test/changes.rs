@@ -65,7 +65,9 @@ pub(super) fn select(selection: &mut Selection, members: &[Member]) -> Result<()
     let status = ["status", "-z", "--no-renames", "--untracked-files=all"];
     let status = tools::quiet(&mut tools::at_root(Path::new("git"), &status))?;
     if status.is_empty() {
-        return Err("no file differs from the last commit: name the crates to test".to_owned());
+        return Err(
+            "no file differs from the last commit: give names instead of --changed".to_owned(),
+        );
     }
     let mut files = status.split('\0').filter_map(|entry| entry.get(3..));
     files.try_for_each(|file| add(selection, file, members))

@@ -71,6 +71,11 @@ impl Selection {
                     let offset = arguments.next().and_then(|it| it.parse().ok());
                     selection.seed_offset = offset.ok_or("--seed needs a whole number")?;
                 }
+                flag if flag.starts_with('-') => {
+                    return Err(format!(
+                        "there is no flag `{flag}`: `cargo xtask` lists them"
+                    ));
+                }
                 name => selection.add_name(name, &members)?,
             }
         }
@@ -112,8 +117,7 @@ impl Selection {
             None => {
                 return Err(format!(
                     "`{name}` selects no tests: give a crate such as `kad`, `python`, a file such \
-                     as python/tests/test_net.py, or -k and a part of a test's name. \
-                     `cargo xtask` lists the flags"
+                     as python/tests/test_net.py, or -k and a part of a test's name"
                 ));
             }
         }

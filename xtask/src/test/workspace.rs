@@ -60,9 +60,15 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
         .env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1")
         .env("PATH", path_with_our_python()?)
         .env("PEERGLASS_SKIPS", &skips);
-    let is_long = selection.tier == Tier::Long;
-    command.args(["--profile", if is_long { "long" } else { "default" }]);
-    if is_long && selection.crates.contains("peerglass") && env::var_os(RELEASED).is_none() {
+    command.arg(match selection.tier {
+        Tier::Default => "--profile=default",
+        Tier::Beds => "--profile=beds",
+        Tier::Long => "--profile=long",
+    });
+    if selection.tier == Tier::Long
+        && selection.crates.contains("peerglass")
+        && env::var_os(RELEASED).is_none()
+    {
         command.env(RELEASED, compat::release::build_program()?);
     }
     if selection.crates != Scope::All || selection.keyword.is_some() {
