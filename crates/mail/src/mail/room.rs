@@ -103,9 +103,10 @@ impl Mail {
             .get_mut(peer)
             .and_then(|contact| contact.credit.as_mut())
         {
-            credit.bytes = bytes;
-            // The receiver has taken this sender out of its queue.
-            if !core::mem::take(&mut credit.is_unanswered) {
+            // More room than before, unasked, means that the receiver has taken this sender out of
+            // its queue. A duplicate must not cause a `Want`, whose answer could be duplicated too.
+            let has_grown = bytes > core::mem::replace(&mut credit.bytes, bytes);
+            if !core::mem::take(&mut credit.is_unanswered) && has_grown {
                 credit.next_want_at = None;
             }
         }
