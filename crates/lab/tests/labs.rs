@@ -78,7 +78,7 @@ fn loss() {
 
 #[test]
 fn flooding() {
-    shows_in_sample("flooding");
+    shows_what_it_says("flooding");
 }
 
 #[test]

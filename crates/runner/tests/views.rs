@@ -48,9 +48,10 @@ const WITHOUT_LOG: [&str; 5] = ["chord", "recursive", "cyclon", "mesh", "mix"];
 #[test]
 fn the_log_of_the_first_run_gives_the_topology_of_all_records() {
     // A scenario with `[watch]` has no log.
-    for (scenario, _) in
-        cases(test_support::seeds(SEEDS), 1, 1).filter(|(scenario, _)| scenario.watch.is_none())
-    {
+    let cases = cases(test_support::seeds(SEEDS), 2, 1);
+    let mut cases = cases.filter(|(it, _)| it.watch.is_none()).peekable();
+    assert!(cases.peek().is_some());
+    for (scenario, _) in cases {
         let (_, log, _) = simulate(&scenario, Capture::Full);
         let log = log.map(|it| it.topology);
         let name = scenario.protocol.as_ref().map_or("files", |it| it.name());
