@@ -98,7 +98,7 @@ fn execute(line: &str) -> Result<bool, Failure> {
 /// Returns git's hash of all files that are not ignored, committed or not.
 fn source_tree() -> Result<String, Failure> {
     let git = |arguments: &[&str]| {
-        let mut git = tools::at_root(Path::new("git"), arguments);
+        let mut git = tools::git(arguments);
         // A separate index leaves the developer's staged changes alone.
         tools::quiet(git.env(
             "GIT_INDEX_FILE",

@@ -45,7 +45,12 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
     at_root(Path::new(&cargo), arguments)
 }
 
-/// Returns a command that runs cargo or one of its subcommands at the root.
+/// Returns a command that runs git at the root.
+pub(crate) fn git(arguments: &[&str]) -> Command {
+    at_root(Path::new("git"), arguments)
+}
+
+/// Returns a command that runs `program` at the root, with the environment that cargo needs.
 pub(crate) fn at_root(program: &Path, arguments: &[&str]) -> Command {
     let mut command = Command::new(program);
     command

@@ -5,7 +5,6 @@
 //! finds a string before it is committed.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use super::Verdict;
 use crate::tools::{self, Failure};
@@ -38,15 +37,13 @@ pub(crate) fn check() -> Result<Verdict, Failure> {
 
 /// Returns the tracked and the unignored untracked files, sorted and relative to the root.
 pub(crate) fn files() -> Result<Vec<PathBuf>, Failure> {
-    let mut git = Command::new("git");
-    git.args([
+    let mut git = tools::git(&[
         "ls-files",
         "-z",
         "--cached",
         "--others",
         "--exclude-standard",
-    ])
-    .current_dir(tools::root());
+    ]);
     let listed = tools::quiet(&mut git)?;
     let mut files: Vec<PathBuf> = listed
         .split('\0')

@@ -3,10 +3,9 @@
 use std::env::consts::EXE_SUFFIX;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 use super::{RELEASED, cargo_in, folder, read, write_root_manifest};
-use crate::tools::{self, Failure};
+use crate::tools::{self, Failure, git};
 
 /// Builds the released program, unless an earlier call has, and returns its path.
 pub(crate) fn build_program() -> Result<PathBuf, Failure> {
@@ -59,10 +58,4 @@ pub(super) fn check_out() -> Result<PathBuf, Failure> {
     }
     write_root_manifest(&sources, &manifest)?;
     Ok(sources)
-}
-
-fn git(arguments: &[&str]) -> Command {
-    let mut git = Command::new("git");
-    git.args(arguments).current_dir(tools::root());
-    git
 }

@@ -63,7 +63,7 @@ const RULES: &[Rule] = &[
 /// Adds the tests of every file that differs from the last commit, new files included.
 pub(super) fn select(selection: &mut Selection, members: &[Member]) -> Result<(), Failure> {
     let status = ["status", "-z", "--no-renames", "--untracked-files=all"];
-    let status = tools::quiet(&mut tools::at_root(Path::new("git"), &status))?;
+    let status = tools::quiet(&mut tools::git(&status))?;
     if status.is_empty() {
         return Err(
             "no file differs from the last commit: give names instead of --changed".to_owned(),
