@@ -1,5 +1,6 @@
 //! The guarantees of docs/groups.md.
 
+mod absence;
 mod hubs;
 mod outsiders;
 mod sockets;

@@ -11,7 +11,10 @@
 //!
 //! A failing plan is shrunk and printed. To search other seeds, run
 //! `cargo xtask explore MINUTES net -k world::search`.
+//!
+//! [`groups`] does the same for publications and jobs among members that come and go.
 
+mod groups;
 mod plan;
 
 use std::cell::RefCell;
@@ -44,9 +47,9 @@ fn messages_arrive_once_a_path_exists_and_requests_run_at_most_once() {
         if let Err(why) = run(&plan, &mut total) {
             println!("seed {seed}: {why}. Shrinking {plan:?}");
             let fails = |plan: &Plan| run(plan, &mut Coverage::default()).err();
-            let plan = plan.shrink(|plan| fails(plan).is_some());
+            let plan = shrink(plan, |plan| &mut plan.steps, |plan| fails(plan).is_some());
             let why = fails(&plan).unwrap();
-            let replay = format!("cargo xtask test net -k world::search --seed {seed}");
+            let replay = format!("cargo xtask test net -k world::search::messages --seed {seed}");
             panic!("{why}\n{plan:?}\nreplay with `{replay}`");
         }
     }
@@ -55,6 +58,26 @@ fn messages_arrive_once_a_path_exists_and_requests_run_at_most_once() {
         let least = total.direct.min(total.forwarded).min(total.requests);
         assert!(least >= seeds.count() / 4, "{total:?}");
     }
+}
+
+/// Removes every step without which the plan still fails. Runs of steps go first, which makes the
+/// later trials short.
+fn shrink<P: Clone, S>(
+    mut plan: P,
+    steps: fn(&mut P) -> &mut Vec<S>,
+    fails: impl Fn(&P) -> bool,
+) -> P {
+    // A removal can make a later step needless, so single steps get a second pass.
+    for length in [16, 4, 1, 1] {
+        for end in (1..=steps(&mut plan).len()).rev().step_by(length) {
+            let mut shorter = plan.clone();
+            steps(&mut shorter).drain(end.saturating_sub(length)..end);
+            if fails(&shorter) {
+                plan = shorter;
+            }
+        }
+    }
+    plan
 }
 
 /// The number of cases to which the invariants applied.

@@ -76,17 +76,6 @@ impl Plan {
         }
     }
 
-    /// Removes every step without which the plan still fails.
-    pub(super) fn shrink(mut self, fails: impl Fn(&Self) -> bool) -> Self {
-        for at in (0..self.steps.len()).rev() {
-            let step = self.steps.remove(at);
-            if !fails(&self) {
-                self.steps.insert(at, step);
-            }
-        }
-        self
-    }
-
     /// Returns all ordered pairs of different peers.
     pub(super) fn pairs() -> impl Iterator<Item = (usize, usize)> {
         let all = (0..NAMES.len()).flat_map(|one| (0..NAMES.len()).map(move |other| (one, other)));

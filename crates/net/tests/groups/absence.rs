@@ -1,0 +1,176 @@
+//! Members that restart, sleep or leave for good.
+
+use std::collections::BTreeSet;
+
+use peerglass_net::subscriptions::Subscribe;
+use peerglass_net::{Item, State};
+
+use super::*;
+
+/// A group whose members reach the hub, and not each other.
+struct Star {
+    world: World,
+    hub: Net,
+    names: BTreeSet<&'static str>,
+}
+
+impl Star {
+    fn new() -> Self {
+        let mut world = world(1);
+        let hub = member(&mut world, "hub", WEB);
+        let names = BTreeSet::new();
+        Self { world, hub, names }
+    }
+
+    fn join(&mut self, name: &'static str) -> Net {
+        let net = member(&mut self.world, name, WEB);
+        self.names.insert(name);
+        for other in self.names.iter().filter(|other| **other != name) {
+            self.world.cut(name, other);
+        }
+        let address = self.world.address("hub", "websocket");
+        self.world.run(net.dial(&address)).unwrap().unwrap();
+        net
+    }
+
+    fn join_with(&mut self, name: &'static str, options: Subscribe) -> Subscriber {
+        let net = self.join(name);
+        subscribe(&mut self.world, &net, options)
+    }
+}
+
+fn durable() -> Subscribe {
+    Subscribe::new("order").durable("all")
+}
+
+fn subscribe(world: &mut World, net: &Net, options: Subscribe) -> Subscriber {
+    world.run(net.subscribe(options)).unwrap().unwrap()
+}
+
+/// Publishes ten orders a second, and returns their texts.
+fn publish(world: &mut World, net: &Net, count: usize) -> Vec<String> {
+    let texts = Vec::from_iter((0..count).map(|it| it.to_string()));
+    for text in &texts {
+        world
+            .run(net.publish("order", text.clone()))
+            .unwrap()
+            .unwrap();
+        world.run_for(SECOND / 10);
+    }
+    texts
+}
+
+fn read_later(world: &mut World, subscriber: &Subscriber) -> Vec<String> {
+    world.run_for(SECOND * 60);
+    read(world, subscriber)
+}
+
+#[test]
+fn a_member_whose_connection_to_the_hub_has_closed_gets_no_turns_after_two_round_trips() {
+    let mut star = Star::new();
+    let shop = star.join("shop");
+    let [lives, _dies] =
+        ["lives", "dies"].map(|name| star.join_with(name, Subscribe::new("order").queue("bakers")));
+    let world = &mut star.world;
+    publish(world, &shop, 4);
+    world.run_for(SECOND * 2);
+    assert_eq!(read(world, &lives).len(), 2);
+    world.crash("dies");
+    world.run_for(Duration::from_millis(120));
+    let orders = publish(world, &shop, 20);
+    assert_eq!(read_later(world, &lives), orders);
+}
+
+#[test]
+fn a_member_that_has_expired_makes_no_publication_fail() {
+    let mut star = Star::new();
+    let life = SECOND * 3600;
+    star.world
+        .configure("hub", |config| (config.life, config.each) = (life, 20));
+    let guest = star.join("guest");
+    let _room = subscribe(&mut star.world, &guest, durable());
+    star.world.run_for(SECOND * 10);
+    star.world.run(guest.close()).unwrap();
+    star.world.run_for(life * 2);
+    let room = star.join_with("bob", durable());
+    let orders = publish(&mut star.world, &star.hub, 30);
+    assert_eq!(read_later(&mut star.world, &room), orders);
+}
+
+#[test]
+fn a_hub_that_is_a_friend_holds_messages_and_publications_for_a_member_that_has_left() {
+    let mut star = Star::new();
+    let [alice, bob] = ["alice", "bob"].map(|name| star.join(name));
+    for net in [&alice, &bob] {
+        net.add_friend(star.hub.card());
+        star.hub.add_friend(net.card());
+    }
+    let world = &mut star.world;
+    let to = bob.key();
+    let _archive = subscribe(world, &bob, durable());
+    world.run(bob.close()).unwrap();
+    world.run_for(SECOND * 2);
+    let sent = world.run(alice.send(to, "call me")).unwrap().unwrap();
+    let orders = publish(world, &alice, 3);
+    world.run_for(SECOND * 20);
+    assert!(matches!(sent.state(), State::Held { .. }));
+    world.run(alice.close()).unwrap();
+
+    let bob = star.join("bob");
+    let archive = subscribe(&mut star.world, &bob, durable());
+    assert_eq!(read_later(&mut star.world, &archive), orders);
+    let item = star.world.run_within(SECOND, bob.next()).flatten();
+    assert!(matches!(item, Some(Item::Message(it)) if it.text() == Some("call me")));
+}
+
+#[test]
+fn a_newcomer_publishes_to_a_durable_subscriber_that_is_restarting() {
+    let mut star = Star::new();
+    let _screen = subscribe(&mut star.world, &star.hub, Subscribe::new("order"));
+    let _archive = star.join_with("archive", durable());
+    star.world.run_for(SECOND * 3600);
+    star.world.crash("archive");
+    star.world.run_for(SECOND);
+    let till = star.join("till");
+    let orders = publish(&mut star.world, &till, 5);
+    star.world.run_for(SECOND * 9);
+    let archive = star.join_with("archive", durable());
+    assert_eq!(read_later(&mut star.world, &archive), orders);
+}
+
+#[test]
+fn a_newcomer_publishes_to_a_durable_subscriber_whose_link_stalls() {
+    let mut star = Star::new();
+    let _screen = subscribe(&mut star.world, &star.hub, Subscribe::new("order"));
+    let archive = star.join_with("archive", durable());
+    let _idle = star.join("idle");
+    star.world.run_for(SECOND * 60);
+    star.world.partition(&["archive"], SECOND * 5);
+    let till = star.join("till");
+    let orders = publish(&mut star.world, &till, 1);
+    assert_eq!(read_later(&mut star.world, &archive), orders);
+}
+
+#[test]
+fn passing_members_do_not_evict_a_sleeping_subscriber() {
+    let world = &mut world(1);
+    let join = |world: &mut World, name: &str| {
+        let net = member(world, name, LAN);
+        net.limit_contacts(4);
+        world.run_for(SECOND);
+        net
+    };
+    let [server, laptop] = ["server", "laptop"].map(|name| join(world, name));
+    let _archive = subscribe(world, &laptop, durable());
+    world.run(laptop.close()).unwrap();
+    let orders = publish(world, &server, 10);
+    for number in 0..8 {
+        let job = join(world, &format!("job{number}"));
+        world.run(job.close()).unwrap();
+        world.run_for(SECOND * 59);
+    }
+    assert!(world.run(server.people()).unwrap().unwrap().len() <= 4);
+    let laptop = join(world, "laptop");
+    let archive = subscribe(world, &laptop, durable());
+    assert_eq!(read_later(world, &archive), orders);
+}
