@@ -1,4 +1,4 @@
-// The table `drawings` (docs/reference/drawings.md), with the rows that belong together joined.
+// The table `drawings` (docs/drawings.md), with the rows that belong together joined.
 
 import { Table, byStart, groupBy, prefixLength } from "./table.js";
 

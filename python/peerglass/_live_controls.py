@@ -92,7 +92,7 @@ def chosen(sim: Simulation, request: Json) -> Control:
         case {"do": "drop" | "delay" | "duplicate" as kind, "message": int(record)}:
             return _on_message(sim, kind, record, request.get("by"))
         case _:
-            raise PeerglassError("unknown or incomplete request: see docs/reference/stepping.md")
+            raise PeerglassError("unknown or incomplete request: see `help(Session.answer)`")
 
 
 def known_peer(sim: Simulation, peer: object) -> int:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class State(SimpleNamespace):
-    """The fields that a built-in protocol shows, as attributes (docs/reference/stepping.md)."""
+    """The fields that a built-in protocol shows, as attributes (docs/stepping.md)."""
 
     def __getattr__(self, name: str) -> NoReturn:
         shown = ", ".join(vars(self)) or "nothing"

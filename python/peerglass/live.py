@@ -100,7 +100,37 @@ class Session:
         return self._picture.document(self._sim)
 
     def answer(self, request: str) -> str:
-        """Carries out a request and returns the reply, both in JSON. A failure is in the reply."""
+        """Carries out a request and returns the reply, both in JSON. A failure is in the reply.
+
+        In the browser, `Peerglass.mount(element, document, {live: async (request) => reply})`
+        connects a player, where `document` is `session.document()`.
+
+        >>> reply = Session.of_module("raft").answer('{"do": "crash", "peer": 2}')
+        >>> json.loads(reply)["controls"]["restart"]
+        True
+
+        | `do` | other keys |
+        |---|---|
+        | `open`, `look`, `python`, `heal` | |
+        | `advance` | `by`, in seconds; up to 12 times as far while no message is in flight |
+        | `step` | `to`: `events` or `decisions` |
+        | `crash`, `restart` | `peer` |
+        | `fire` | `peer`, and the number of a `timer` from `controls` |
+        | `ask` | `peer`, and the number of a `request`, or a `text` as in `controls.forms` |
+        | `drop`, `duplicate` | the number of a `message` |
+        | `delay` | the number of a `message`, and one of the `delays` as `by` |
+        | `partition` | `side`, a list of peers |
+
+        `look` and the controls take an earlier moment as `at`. A control with a `revision` from
+        before a fork is refused. A typed transaction must write new values.
+
+        A reply has `now`, `state` (`running`, `ended`, `violated` or `failed`), `revision`, when
+        each message is `due`, and the possible `controls`, the `python` or an `error`. It has the
+        changed `rows` if the request names the latest revision. Otherwise, and after a fork, a
+        violation or a new layout, it has the whole `document`. It has `idle` while a sandbox waits
+        for the user, `beyond_model` with the faults that exceed the system model, and `stale` if
+        the picture lags until the next `look`.
+        """
         try:
             parsed = json.loads(request)
         except (ValueError, RecursionError):

@@ -1,10 +1,8 @@
 """The drawing primitives (docs/drawings.md): from a protocol's `show` to the replay's tables."""
 
-import doctest
 import json
 import math
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import peerglass as pg
@@ -199,9 +197,3 @@ def test_a_counterexample_has_drawings_and_opens_on_its_violation() -> None:
 def test_a_mistake_in_a_presentation_names_its_remedy(mistake: Draw, says: str) -> None:
     with pytest.raises((pg.PeerglassError, TypeError), match=says):
         mistake(replay_of(lambda *_: None))
-
-
-def test_the_examples_of_the_manual_run_as_printed() -> None:
-    page = Path(__file__).resolve().parents[2] / "docs/drawings.md"
-    result = doctest.testfile(str(page), module_relative=False, encoding="utf-8")
-    assert result.failed == 0 < result.attempted

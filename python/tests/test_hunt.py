@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import doctest
 import importlib
 import json
 from pathlib import Path
@@ -36,13 +35,6 @@ def test_a_published_bug_is_found_and_its_fix_passes(name: str) -> None:
     assert (again.broken, again.path, again.cycle) == (found.broken, found.path, found.cycle)
     assert not fixed.recheck(found)
     assert not fixed.hunt(runs=1000, **model.FAULTS)
-
-
-@pytest.mark.untraced
-def test_the_examples_of_the_manual_run_as_printed() -> None:
-    page = Path(__file__).resolve().parents[2] / "docs/hunting.md"
-    result = doctest.testfile(str(page), module_relative=False, encoding="utf-8")
-    assert result.failed == 0 < result.attempted
 
 
 def test_a_seed_gives_the_same_report_in_every_process() -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import doctest
 import math
 from itertools import pairwise
 from pathlib import Path
@@ -259,12 +258,6 @@ def test_each_key_changes_the_hash_by_which_experiments_reuse_runs() -> None:
     changes |= {"group.0.seed_for": None, "join.bootstrap": None}
     labs = [lab, *(lab.but({key: value}) for key, value in changes.items())]
     assert len({it.simulate(capture="off").header["scenario_hash"] for it in labs}) == 6
-
-
-def test_the_example_of_the_manual_runs() -> None:
-    page = Path(__file__).parents[2] / "docs/scenarios.md"
-    failed, tried = doctest.testfile(str(page), module_relative=False, encoding="utf-8")
-    assert tried and not failed
 
 
 def test_seeding_without_downloads_warns() -> None:

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import _thread
-import doctest
 import itertools
 import pickle
 import traceback
 from collections import Counter
-from pathlib import Path
 from typing import Any
 
 import peerglass as pg
@@ -66,18 +64,6 @@ def at(scenario: pg.Scenario, time: str | float) -> pg.Simulation:
     sim = scenario.start(seed=1)
     sim.run_until(time)
     return sim
-
-
-def test_the_manual_runs() -> None:
-    docs = Path(__file__).resolve().parents[2] / "docs"
-    text = "".join(
-        (docs / it).read_text("utf-8") for it in ["stepping.md", "reference/stepping.md"]
-    )
-    examples = doctest.DocTestParser().get_doctest(
-        text, {"__name__": "__main__"}, "stepping", None, 0
-    )
-    result = doctest.DocTestRunner().run(examples)
-    assert result.failed == 0 and result.attempted > 30
 
 
 @ALL

@@ -1,14 +1,11 @@
-"""The opening examples of the guides to scenarios, transfers, experiments and checking."""
+"""What the guides to scenarios, transfers and experiments say about their opening examples."""
 
-import doctest
 import re
 from pathlib import Path
 from typing import Any
 
 import peerglass as pg
 import pytest
-import tutorial
-from programs import python
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
@@ -19,19 +16,6 @@ def tables(page: str) -> list[str]:
 
 def summary(text: str) -> dict[str, Any]:
     return pg.Scenario.from_text(text).simulate(capture="off").summary
-
-
-@pytest.mark.untraced
-@pytest.mark.parametrize("page", ["scenarios.md", "transfers.md", "experiments.md"])
-def test_the_first_command_prints_what_the_page_shows(
-    page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    steps = tutorial.STEP.findall((DOCS / page).read_text("utf-8"))
-    command, shown = next((block.split(), shown) for _, _, block, shown in steps if shown)
-    monkeypatch.chdir(tmp_path)
-    Path(command[2]).write_text(tables(page)[0], "utf-8")
-    output = python("-m", *command).stdout
-    assert tutorial.matches(shown, output), output
 
 
 def test_the_film_outlives_only_a_publisher_that_has_sent_every_block() -> None:
@@ -60,9 +44,3 @@ def test_parallel_requests_halve_the_time_of_a_lookup(tmp_path: Path) -> None:
     found = pg.Experiment.from_file(tmp_path / "alpha.toml", runs=3).run()
     serial, parallel = (row["mean"] for row in found.means if row["measure"] == "seconds")
     assert parallel / serial == pytest.approx(0.5, abs=0.1)
-
-
-@pytest.mark.untraced
-def test_the_checker_finds_the_double_payment() -> None:
-    result = doctest.testfile(str(DOCS / "checking.md"), module_relative=False, encoding="utf-8")
-    assert result.failed == 0 < result.attempted

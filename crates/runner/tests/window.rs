@@ -277,7 +277,7 @@ fn topology(rows: &[Row], at: Time, peers: u32) -> Vec<String> {
         .collect()
 }
 
-/// Returns the rows of a replay, without what `docs/reference/large-runs.md` lists as different.
+/// Returns the rows of a replay, without what `docs/large-runs.md` lists as different.
 fn replay(recorded: &Recorded, selection: Selection, peers: u32) -> Vec<String> {
     let replay = recorded.replay(selection).unwrap();
     let (start, end) = (replay.start(), replay.end());
