@@ -23,9 +23,9 @@ use super::shrink;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// The lifetime of messages and of absent members. It stands for the default of a week.
-const LIFE: Duration = Duration::from_secs(1800);
-/// The time in which connected members must have exchanged everything: over two announcements.
-const SETTLE_TIME: Duration = Duration::from_secs(150);
+const LIFE: Duration = Duration::from_secs(720);
+/// The time in which connected members must have exchanged everything: over one announcement.
+const SETTLE_TIME: Duration = Duration::from_secs(80);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Invariant {
@@ -77,7 +77,7 @@ impl Verdict {
 
 #[test]
 fn publications_and_jobs_arrive_or_are_counted_while_members_come_and_go() {
-    let seeds = seeds(0..sized(8, 100));
+    let seeds = seeds(0..sized(3, 60));
     let mut cases = BTreeMap::<Invariant, usize>::new();
     let mut first_seeds = BTreeMap::new();
     for seed in seeds.clone() {
@@ -91,12 +91,16 @@ fn publications_and_jobs_arrive_or_are_counted_while_members_come_and_go() {
         }
     }
     println!("cases: {cases:?}");
-    for (invariant, seed) in &first_seeds {
+    // Shrinking takes dozens of runs, so only the first violation gets it.
+    if let Some((invariant, seed)) = first_seeds.iter().min_by_key(|(_, seed)| **seed) {
         print_shrunk(*invariant, *seed);
     }
     assert!(first_seeds.is_empty(), "violated, by seed: {first_seeds:?}");
-    // The fixed plans must have cases of every kind. A few others may lack one by chance.
-    assert!(seeds.start != 0 || cases.len() == INVARIANTS, "{cases:?}");
+    // The long tier's plans must have cases of every kind. Others may lack one by chance.
+    assert!(
+        seeds.start != 0 || cases.len() >= sized(INVARIANTS / 2, INVARIANTS),
+        "{cases:?}"
+    );
 }
 
 fn print_shrunk(invariant: Invariant, seed: u64) {

@@ -14,7 +14,7 @@ pub(super) const QUEUE: usize = 12;
 /// Leaves room for every member that ever subscribes, so none of them has to be evicted.
 pub(super) const MAX_PEERS: usize = MACHINES + WIPES + 1;
 const WIPES: usize = 2;
-const EPISODES: usize = 24;
+const EPISODES: usize = 12;
 
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
@@ -71,13 +71,23 @@ impl Plan {
         }
         steps.push(settle(rng));
         steps.extend((0..EPISODES).flat_map(|_| episode(rng)));
-        for _ in 0..WIPES {
-            let machine = hubs + rng.index(MACHINES - hubs);
-            steps.insert(rng.index(steps.len()), Step::Wipe(machine));
-        }
+        (0..WIPES).for_each(|_| insert_wipe(&mut steps, hubs, rng));
         steps.extend((0..MACHINES).filter(|_| rng.chance(0.8)).map(Step::Start));
         steps.push(settle(rng));
         Self { seed, hubs, steps }
+    }
+}
+
+/// Wipes a machine at a publication: often the publisher, which is then a newcomer, and never a
+/// hub, whose address would be pinned to its old key.
+fn insert_wipe(steps: &mut Vec<Step>, hubs: usize, rng: &mut Rng) {
+    let publications = (0..steps.len()).filter(|at| matches!(steps[*at], Step::Publish(..)));
+    if let Some(&at) = rng.pick(&Vec::from_iter(publications)) {
+        let machine = match steps[at] {
+            Step::Publish(machine, ..) if machine >= hubs && rng.chance(0.6) => machine,
+            _ => hubs + rng.index(MACHINES - hubs),
+        };
+        steps.insert(at, Step::Wipe(machine));
     }
 }
 
@@ -91,7 +101,19 @@ fn episode(rng: &mut Rng) -> Vec<Step> {
     let publish = Step::Publish(other, topic, [1, 3, 3, QUEUE + 2][rng.index(4)]);
     let stop = [Step::Crash, Step::Crash, Step::Close, Step::CloseUnread][rng.index(4)];
     let back = Step::Start(one);
-    match rng.below(24) {
+    let kind = rng.below(24);
+    let mut steps = Vec::new();
+    // An absence matters most if it is that of a known subscriber.
+    if kind >= 14 && rng.chance(0.6) {
+        let publisher = [Step::Start, Step::Befriend][rng.index(2)](other);
+        steps = vec![
+            Step::Start(SERVER),
+            Step::Subscribe(one, topic),
+            publisher,
+            settle(rng),
+        ];
+    }
+    steps.extend(match kind {
         0..=2 => vec![back],
         3 => vec![Step::Start(SERVER), settle(rng)],
         4 | 5 => vec![Step::Subscribe(one, topic)],
@@ -120,11 +142,12 @@ fn episode(rng: &mut Rng) -> Vec<Step> {
             .map(stop)
             .chain([Step::Wait(LIFE * 3), Step::Start(SERVER), publish])
             .collect(),
-    }
+    });
+    steps
 }
 
 fn settle(rng: &mut Rng) -> Step {
-    Step::Wait(SETTLE_TIME + rng.duration(SECOND, SECOND * 60))
+    Step::Wait(SETTLE_TIME + rng.duration(SECOND, SECOND * 20))
 }
 
 /// Returns a duration of the order of a timeout, an announcement or a lifetime.

@@ -215,7 +215,7 @@ impl Run {
         }
         self.wait(SECOND);
         self.complete(net.close());
-        self.wait(SECOND * 30);
+        self.wait(SECOND * 20);
     }
 
     fn subscribe(&mut self, member: usize, topic: Topic) {
