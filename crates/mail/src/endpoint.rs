@@ -271,10 +271,13 @@ impl Protocol for Endpoint {
             let peer = from;
             self.with_mail(cx, |mail, cx| mail.on_message(from, message, cx));
             if let Some((peer_key, asks)) = announced {
+                let path = Path { carrier, peer };
                 self.stack()
                     .gateways()
-                    .on_announcement(peer_key, Path { carrier, peer }, asks, cx);
-                self.stack().subscriptions().on_announcement(peer_key, cx);
+                    .on_announcement(peer_key, path, asks, cx);
+                self.stack()
+                    .subscriptions()
+                    .on_announcement(peer_key, path, cx);
             }
         }
         self.stack().subscriptions().after_input(cx);

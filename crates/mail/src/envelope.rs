@@ -158,6 +158,7 @@ pub(crate) enum Channel {
     Subscriptions = 3,
     Jobs = 4,
     Transient = 5,
+    Members = 6,
 }
 
 impl Channel {
@@ -170,6 +171,7 @@ impl Channel {
             Self::Subscriptions,
             Self::Jobs,
             Self::Transient,
+            Self::Members,
         ];
         all.into_iter().find(|channel| *channel as u64 == number)
     }

@@ -168,6 +168,11 @@ impl Gateways {
         }
     }
 
+    /// Returns whether this peer is a gateway without an allow list.
+    pub(crate) fn forwards_everything(&self) -> bool {
+        self.gateway.as_ref().is_some_and(|it| it.policy.is_none())
+    }
+
     /// Visits the addresses of clients.
     pub(crate) fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         let clients = self.gateway.iter().flat_map(|it| it.clients.values());
@@ -275,6 +280,9 @@ impl<P: Host> Layer<'_, P> {
         for peer in self.mail.upcalls.take_unanswered() {
             self.check_neighbour(peer, cx);
         }
+        for path in self.mail.upcalls.take_lost_paths() {
+            self.remove_clients_at(path, cx);
+        }
         let contacts = self.mail.contacts.revision();
         if core::mem::replace(&mut self.state.contacts, contacts) != contacts {
             self.remove_former_contacts(cx);
@@ -282,7 +290,7 @@ impl<P: Host> Layer<'_, P> {
             self.neighbours_changed(cx);
         }
         let cards = self.mail.contacts.changed_cards;
-        let is_group = self.mail.identity.group().is_some();
+        let is_group = self.mail.is_in_group();
         if core::mem::replace(&mut self.state.cards, cards) != cards && is_group {
             self.table_changed(cx);
         }

@@ -106,7 +106,7 @@ impl Label {
             Item::Control { channel, body } => {
                 let topic = match channel {
                     Channel::Credits => return Some(Self::Protocol),
-                    Channel::Services | Channel::Gateways => return None,
+                    Channel::Services | Channel::Gateways | Channel::Members => return None,
                     Channel::Subscriptions | Channel::Jobs => "",
                     Channel::Transient => batch_topic(body)?,
                 };

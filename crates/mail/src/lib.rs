@@ -100,7 +100,7 @@
 //! | | `holding`, `forwarding`, `couriers`, `charging` | store-and-forward, and who pays for it |
 //! | | `control`, `copies`, `routed`, `upcalls` | the traffic, routes and notifications of the layers |
 //! | data | `config`, `interface`, `sample` | configuration; commands, events and timers; metrics |
-//! | | [`card`], `keys`, `seal`, `group` | identities and encryption; the secret of a group |
+//! | | [`card`], `keys`, `seal`, `group`, `member` | identities and encryption; the secret of a group; the states of its members |
 //! | | [`frame`], `envelope`, `headers`, `labels` | the wire format, the encrypted envelope inside it, and metadata |
 //! | | `outbox`, `paging`, `flight`, `reassembly` | outgoing messages; bodies that wait on disk; fragmentation and reassembly |
 //! | | `paths`, `congestion`, `send_window` | path selection; the window of a path, and what waits for it |
@@ -135,6 +135,7 @@ mod labels;
 mod layer;
 mod ledger;
 mod mail;
+mod member;
 mod outbox;
 #[doc(hidden)]
 pub mod pacing;

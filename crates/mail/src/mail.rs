@@ -245,6 +245,7 @@ impl Mail {
         cx.save(VERSION.0, VERSION.1);
         self.presence.replace_targets(0, cx.config().lan.clone());
         self.identity.renew_card(cx);
+        self.restore_sightings(cx);
         cx.wake_in(Duration::ZERO, Timer::Announce);
         self.maintain(cx);
     }
@@ -254,6 +255,7 @@ impl Mail {
         if self.pacer.is_idle() {
             self.routed.clear_metadata();
         }
+        self.count_absence(cx);
         self.maintain_visitors(cx);
         self.announce(cx);
         self.ledger.checkpoint(cx);
@@ -482,7 +484,11 @@ impl Mail {
         let id = Id::draw(cx.rng());
         let mut reached = 0;
         let is_valid = headers.oversize().is_none();
-        for peer in self.online_contacts(cx).into_iter().filter(|_| is_valid) {
+        for peer in self
+            .online_contacts(cx.now(), cx.config())
+            .into_iter()
+            .filter(|_| is_valid)
+        {
             let item = Item::Broadcast {
                 id,
                 topic: topic.clone(),
@@ -497,7 +503,8 @@ impl Mail {
 
     /// Tells the contacts that are online that this peer is shutting down.
     pub(crate) fn leave(&mut self, cx: &mut Cx<'_, Self>) {
-        for peer in self.online_contacts(cx) {
+        self.save_sightings(cx);
+        for peer in self.online_contacts(cx.now(), cx.config()) {
             // Flush acknowledgements first: one sent after the goodbye would mark this peer as
             // online again.
             self.send_acks(peer, cx);
@@ -508,11 +515,8 @@ impl Mail {
         }
     }
 
-    fn online_contacts(&self, cx: &Cx<'_, Self>) -> Vec<Public> {
-        let now = cx.now();
-        let announce = cx.config().announce;
-        self.contacts
-            .select_active(|contact| contact.is_online(now, announce))
+    pub(crate) fn online_contacts(&self, now: Time, config: &Config) -> Vec<Public> {
+        self.contacts.select_active(|it| it.is_present(now, config))
     }
 
     /// Executes a command. `headers` go with its body, if it has one.
@@ -522,7 +526,7 @@ impl Mail {
             Command::Hints(hints) => self.identity.set_hints(hints, cx),
             Command::Name(name) => self.identity.set_name(name, cx),
             Command::Add { card, is_friend } => self.add_contact(card, Some(is_friend), cx),
-            Command::Remove(peer) => self.remove_contact(peer, cx),
+            Command::Remove(peer) => self.remove_by_request(peer, cx),
             Command::Replace { who: peer, card } => self.replace_contact(peer, card, cx),
             Command::Send { tag, to, draft } => self.queue_message(tag, to, draft, headers, cx),
             Command::Cancel { to, id } => {

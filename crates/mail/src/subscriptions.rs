@@ -30,6 +30,7 @@
 //! | `pattern`, `wire` | topics and wildcards; lists of interests and their control items |
 //! | `own` | the table of this peer's subscriptions |
 //! | `exchange` | keeping the lists of contacts current, and noticing dead subscribers |
+//! | `records`, `pulls` | the records of a group's members, which `exchange` passes on |
 //! | `index`, `audience` | finding the subscriptions that match a topic |
 //! | `subscribing`, `publishing` | the two ends |
 //! | `waiting` | publications that wait for room |
@@ -50,6 +51,8 @@ mod jobs;
 mod own;
 mod pattern;
 mod publishing;
+mod pulls;
+mod records;
 mod report;
 mod send_stream;
 mod slots;
@@ -73,6 +76,7 @@ pub use self::commands::{Delivery, Publish, Receipt, Reply, Request, Subscribe};
 use self::drops::{DropCounts, DropReason};
 pub use self::error::{TopicError, TopicErrorKind};
 pub(crate) use self::jobs::JOB_ROWS;
+use self::records::Page;
 use self::report::Report;
 use self::waiting::Call;
 use self::wire::{Member, Notice};
@@ -103,6 +107,9 @@ pub(crate) enum Timer {
 pub(crate) struct Subscriptions {
     own: own::OwnSubscriptions,
     exchanges: exchange::Exchanges,
+    pulls: pulls::Pulls,
+    /// Whether the end of a session was logged since the last announcement.
+    has_reported_gap: bool,
     index: index::Index,
     /// The calls that wait for an exchange of lists, with the times at which they were made.
     subscribing: Vec<(Tag, Time)>,
@@ -167,9 +174,10 @@ impl Subscriptions {
         self.drops.sample(samples);
     }
 
-    /// Returns whether lists are exchanged with each new contact.
-    fn is_in_use(&self) -> bool {
-        self.own.has_subscribed || self.has_published
+    /// Returns whether lists are exchanged with each new contact. A group's members keep them for
+    /// each other.
+    fn is_in_use(&self, mail: &Mail) -> bool {
+        self.own.has_subscribed || self.has_published || mail.is_in_group()
     }
 
     /// Counts and logs publications that have missed a subscription. `topic` is empty if unknown.
@@ -230,6 +238,8 @@ pub(crate) trait Host: layer::Host<Subscriptions> {
     fn reply(tag: Tag, reply: Reply) -> Self::Event;
     fn warning(text: String) -> Self::Event;
     fn notice(text: String) -> Self::Event;
+    /// Returns whether this peer may tell the members of its group of each other.
+    fn passes_on_records(layer: &Layer<'_, Self>) -> bool;
 }
 
 type Layer<'a, P> = layer::Layer<'a, Subscriptions, P>;
@@ -278,6 +288,8 @@ impl<P: Host> Layer<'_, P> {
         self.state.drops.begin_period();
         self.maintain_streams();
         self.maintain_exchanges(cx);
+        self.maintain_records(cx);
+        self.state.has_reported_gap = false;
         let members = BTreeSet::from_iter(self.interests().map(|(peer, it)| (peer, it.id)));
         self.state.round_robin.retain(&members);
         self.probe_unacked_streams(transient::Trigger::Maintenance, cx);
@@ -378,6 +390,7 @@ impl<P: Host> Layer<'_, P> {
         }
         while let Some((_, since, _)) = self.state.publishing.front()
             && !self.state.exchanges.delay_publishing(*since, now)
+            && !self.awaits_records(*since, now)
             && let Some((tag, _, publish)) = self.state.publishing.pop_front()
         {
             // This handler may have changed the audiences on which earlier publish calls are
@@ -405,6 +418,9 @@ fn reply<P: Host>(tag: Tag, reply: Reply, cx: &mut Cx<'_, P>) {
 pub fn check_decoder(bytes: &[u8]) {
     if let Ok(notice) = Notice::decode(bytes) {
         assert_eq!(Notice::decode(&notice.encode()), Ok(notice));
+    }
+    if let Ok(page) = Page::decode(bytes) {
+        assert_eq!(Page::decode(&page.encode()), Ok(page));
     }
     if let Ok(report) = Report::decode(bytes) {
         assert_eq!(Report::decode(&report.encode()), Ok(report));

@@ -56,6 +56,11 @@ impl subscriptions::Host for Endpoint {
     fn notice(text: String) -> Event {
         Event::Notice(text)
     }
+
+    fn passes_on_records(layer: &Layer<'_, subscriptions::Subscriptions, Self>) -> bool {
+        let (_, gateways, _) = &layer.others;
+        gateways.forwards_everything()
+    }
 }
 
 impl gateways::Host for Endpoint {

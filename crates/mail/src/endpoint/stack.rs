@@ -149,6 +149,7 @@ impl<'a> Stack<'a> {
         match control.channel {
             Channel::Services => self.services().on_control(control, cx),
             Channel::Subscriptions => self.subscriptions().on_notice(control, cx),
+            Channel::Members => self.subscriptions().on_page(&control, cx),
             Channel::Jobs => self.subscriptions().on_jobs_control(&control, cx),
             Channel::Transient => self.subscriptions().on_transient_control(&control, cx),
             Channel::Gateways => self.gateways().on_control(control, cx),

@@ -27,7 +27,7 @@ const REFUSAL_INTERVAL: Duration = Duration::from_secs(1);
 /// The state of a peer that is a gateway.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Gateway {
-    policy: Option<Box<Federation>>,
+    pub(super) policy: Option<Box<Federation>>,
     pub(super) clients: BTreeMap<Public, Client>,
 }
 
@@ -188,6 +188,11 @@ impl<P: Host> Layer<'_, P> {
         self.retain_clients(|mail, key, _| mail.contacts.has(key), cx);
     }
 
+    /// Withdraws the routes over a connection that has closed. Only its gateway can see that.
+    pub(super) fn remove_clients_at(&mut self, path: Path, cx: &mut Cx<'_, P>) {
+        self.retain_clients(|_, _, client| client.path != path, cx);
+    }
+
     pub(super) fn sweep_clients(&mut self, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         self.retain_clients(|_, _, client| client.expires > now, cx);
@@ -279,7 +284,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns the cards of a group's members, and the records of services.
     fn records(&self, is_private: bool, now: Time) -> Vec<Record> {
-        let is_group = self.mail.identity.group().is_some();
+        let is_group = self.mail.is_in_group();
         let members = self.mail.contacts.select(|_| is_group).into_iter();
         let cards =
             members.filter_map(|peer| Some(self.mail.contacts.get(peer)?.card_to_forward(false)));

@@ -101,7 +101,7 @@ fn relays<'a>(lists: impl Iterator<Item = (Public, &'a List)>, one_hop: &List) -
 impl<P: Host> Layer<'_, P> {
     /// Makes a member of a group a gateway.
     pub(crate) fn start(&mut self, cx: &mut Cx<'_, P>) {
-        if self.mail.identity.group().is_some() {
+        if self.mail.is_in_group() {
             self.state.gateway = Some(Gateway::default());
             self.neighbours_changed(cx);
         }
@@ -109,7 +109,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Schedules maintenance, if this peer is in a group.
     pub(super) fn neighbours_changed(&mut self, cx: &mut Cx<'_, P>) {
-        if self.mail.identity.group().is_some() {
+        if self.mail.is_in_group() {
             let timer = P::timer(Timer::Neighbours);
             self.state
                 .neighbours
@@ -289,7 +289,7 @@ impl<P: Host> Layer<'_, P> {
         (version, list): (Version, List),
         cx: &mut Cx<'_, P>,
     ) {
-        if self.mail.identity.group().is_none() {
+        if !self.mail.is_in_group() {
             return;
         }
         let lists = &mut self.state.neighbours.lists;

@@ -1,6 +1,7 @@
 //! Contacts: their cards, paths, queues and messages in flight.
 
 mod lifecycle;
+mod sightings;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -20,6 +21,7 @@ use crate::envelope::{Id, Sequence};
 use crate::flight::Flight;
 use crate::headers::Lane;
 use crate::keys::Public;
+use crate::member::LastSeen;
 use crate::outbox::QueueKey;
 use crate::paths::{Path, Paths, is_route};
 use crate::seal::Sealer;
@@ -68,9 +70,14 @@ pub(crate) struct ContactState {
     pub(super) is_friend: bool,
     pub(super) provenance: Provenance,
     /// Whether nothing has arrived from the contact since this peer got its current group secret.
-    pub(super) is_former_member: bool,
-    /// The time when a visitor was last seen, or first found absent after a restart.
-    pub(super) last_seen: Option<Time>,
+    pub(crate) is_former_member: bool,
+    /// The last sighting, and the one on disk. Only those of a group's members are saved.
+    pub(crate) last_seen: LastSeen,
+    saved_last_seen: Option<LastSeen>,
+    /// Whether it is a member that has been absent for the life of a message.
+    pub(crate) is_expired: bool,
+    /// Whether it is a member with a durable subscription.
+    pub(crate) is_subscriber: bool,
     /// Whether the contact has encrypted for this peer's current key, and so needs no card.
     pub(super) has_our_card: bool,
     pub(super) sealer: Option<Sealer>,
@@ -125,7 +132,10 @@ impl ContactState {
             is_friend,
             provenance: Provenance::Explicit,
             is_former_member: false,
-            last_seen: None,
+            last_seen: LastSeen::default(),
+            saved_last_seen: None,
+            is_expired: false,
+            is_subscriber: false,
             has_our_card: false,
             sealer: None,
             paths: Paths::default(),
@@ -173,6 +183,10 @@ impl ContactState {
         if self.is_former_member {
             put_varint_field(&mut out, 8, 1);
         }
+        if let Some(seen) = self.saved_last_seen {
+            put_varint_field(&mut out, 9, seen.date.as_nanos());
+            put_varint_field(&mut out, 10, seen.absence.as_millis() as u64);
+        }
         out
     }
 
@@ -186,6 +200,7 @@ impl ContactState {
         let mut other_card = None;
         let mut is_private = false;
         let mut is_member = false;
+        let (mut seen, mut absence) = (None, Duration::ZERO);
         while let Some((field, value)) = fields.next().ok()? {
             match field {
                 1 => card = Card::read(value.bytes().ok()?).ok(),
@@ -196,6 +211,8 @@ impl ContactState {
                 6 => is_private = value.varint().ok()? != 0,
                 7 => is_member = value.varint().ok()? != 0,
                 8 => is_former_member = value.varint().ok()? != 0,
+                9 => seen = Some(Time::from_nanos(value.varint().ok()?)),
+                10 => absence = Duration::from_millis(value.varint().ok()?),
                 _ => {}
             }
         }
@@ -210,6 +227,7 @@ impl ContactState {
             is_private,
             provenance,
             is_former_member,
+            saved_last_seen: seen.map(|date| LastSeen { date, absence }),
             ..Self::new(row, card?, is_friend)
         })
     }
@@ -237,7 +255,7 @@ impl ContactState {
     }
 
     /// Returns whether the contact is not silent, and was seen recently on an open path.
-    pub(crate) fn is_online(&self, now: Time, announce: Duration) -> bool {
+    pub(super) fn is_online(&self, now: Time, announce: Duration) -> bool {
         !self.is_silent() && self.open_paths(now, announce).next().is_some()
     }
 
@@ -288,6 +306,8 @@ pub(crate) struct Contacts {
     next: u64,
     /// The number of times that any contact's card was replaced.
     pub(crate) changed_cards: u64,
+    /// The time up to which absences are counted.
+    counted_until: Time,
     /// The unknown peers that were reported to the application.
     strangers: BTreeMap<Public, Stranger>,
     /// The keys of `strangers`, in eviction order.
@@ -316,29 +336,34 @@ impl Contacts {
         self.known.contains_key(&peer)
     }
 
-    /// Returns whether a peer is a contact, and in a group not just a former member.
+    /// Returns whether a peer is a contact, and in a group neither a former nor an expired member.
     pub(crate) fn is_current(&self, peer: Public) -> bool {
         self.get(peer)
-            .is_some_and(|contact| !contact.is_former_member)
+            .is_some_and(|contact| !contact.is_former_member && !contact.is_expired)
     }
 
-    /// Sets whether a contact is a former member, and returns whether that changed.
-    pub(super) fn set_former(
-        &mut self,
-        peer: Public,
-        is_former_member: bool,
-        cx: &mut Cx<'_, Mail>,
-    ) -> bool {
-        let Some(contact) = self
-            .known
-            .get_mut(&peer)
-            .filter(|contact| contact.is_former_member != is_former_member)
-        else {
-            return false;
-        };
-        contact.is_former_member = is_former_member;
-        cx.save((Self::ROW, contact.row), contact.save());
-        true
+    pub(crate) fn is_expired(&self, peer: Public) -> bool {
+        self.get(peer).is_some_and(|contact| contact.is_expired)
+    }
+
+    pub(crate) fn is_friend(&self, peer: Public) -> bool {
+        self.get(peer).is_some_and(|contact| contact.is_friend)
+    }
+
+    pub(crate) fn set_subscriber(&mut self, peer: Public, is_subscriber: bool) {
+        (self.known.entry(peer)).and_modify(|contact| contact.is_subscriber = is_subscriber);
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (Public, &ContactState)> {
+        self.known.iter().map(|(peer, contact)| (*peer, contact))
+    }
+
+    pub(super) fn set_former(&mut self, peer: Public, is_former: bool, cx: &mut Cx<'_, Mail>) {
+        if let Some(contact) = self.known.get_mut(&peer)
+            && core::mem::replace(&mut contact.is_former_member, is_former) != is_former
+        {
+            cx.save((Self::ROW, contact.row), contact.save());
+        }
     }
 
     pub(crate) fn len(&self) -> usize {

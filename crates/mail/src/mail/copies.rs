@@ -52,8 +52,7 @@ impl Mail {
             Some(contact) => {
                 let count = *each + 1;
                 let bytes = (*each + 1) * length;
-                let has_room = self.outbox.open() + all <= config.all
-                    && self.outbox.bytes() + all * length <= config.room;
+                let has_room = self.has_room_for_all(all, length, config);
                 contact.open.len() + *each < config.each
                     && (has_room || self.is_within_share(to, count, bytes, config))
                     && self.may_bypass_waiting(to, count, bytes, config)
@@ -63,6 +62,12 @@ impl Mail {
         *each += usize::from(fits);
         reserved.outgoing += usize::from(fits && contact.is_some());
         fits
+    }
+
+    /// Returns whether the limits that all contacts share allow `count` more copies.
+    pub(crate) fn has_room_for_all(&self, count: usize, length: usize, config: &Config) -> bool {
+        self.outbox.open() + count <= config.all
+            && self.outbox.bytes() + count * length <= config.room
     }
 
     /// Returns whether there is room for one copy.
@@ -159,6 +164,17 @@ impl Mail {
             let headers = &self.outbox.get(number)?.headers;
             Some((number, headers.subscription_unless_job()?))
         })
+    }
+
+    /// Returns the number of this peer's undelivered messages, if all are copies for expired members.
+    pub(crate) fn only_expired_copies(&self) -> Option<usize> {
+        let own = self.outbox.own();
+        let members = self.contacts.iter().take_while(|_| self.is_in_group());
+        let expired = Vec::from_iter(members.filter(|it| it.1.is_expired));
+        // The first sum saves most inputs a scan of the copies.
+        let most: usize = expired.iter().map(|it| it.1.open.len()).sum();
+        let copies = expired.iter().flat_map(|it| self.waiting_copies(it.0));
+        (own <= most && own == copies.count()).then_some(own)
     }
 
     /// Returns the copies for a subscription that are not accepted, in each sender's order.

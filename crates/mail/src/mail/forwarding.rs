@@ -1,8 +1,8 @@
 //! Store and forward, the sides of the friend and of the receiver. `holding` has the overview.
 //!
-//! A peer holds envelopes from its friends for its contacts, up to a quota, and the
-//! acknowledgements that come back. An envelope goes one hop: to its receiver, and to no other
-//! peer.
+//! A peer holds envelopes from its friends, or from any member of its group, for its contacts, up
+//! to a quota, and the acknowledgements that come back. An envelope goes one hop: to its receiver,
+//! and to no other peer.
 //!
 //! Requests are idempotent. One that is repeated while the envelope is held changes nothing, unless
 //! it is encrypted for a newer key. One that is repeated later forwards the envelope again, so that
@@ -108,10 +108,7 @@ impl Mail {
     /// Returns whether this peer relays from `from` to `to`. A receiver that is not a friend may
     /// still send back acknowledgements.
     fn may_hold(&self, from: Public, to: Public, length: usize) -> bool {
-        let is_friend = self
-            .contacts
-            .get(from)
-            .is_some_and(|contact| contact.is_friend);
+        let is_friend = self.contacts.is_friend(from) || self.is_in_group();
         let is_reply = || length <= sealed_len(OVERHEAD) && self.outbox.has_forwarded(to, from);
         self.contacts.has(to) && (is_friend || is_reply())
     }

@@ -70,7 +70,7 @@ pub(super) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
 impl Mail {
     /// Asks friends to hold the queued messages of all unreachable contacts.
     pub(super) fn request_all_holds(&mut self, cx: &mut Cx<'_, Self>) {
-        for peer in self.contacts.select_active(ContactState::needs_friends) {
+        for peer in self.contacts.select_active(|it| self.needs_friends(it, cx)) {
             self.request_holds(peer, cx);
         }
     }
@@ -78,7 +78,7 @@ impl Mail {
     /// Asks each friend that is online to hold the next messages for `peer` that it has not been
     /// asked for yet.
     pub(super) fn request_holds(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
-        for friend in self.friends_for(peer) {
+        for friend in self.friends_for(peer, cx) {
             let is_new = |draft: &Draft| self.outbox.hold_request(friend, draft).is_none();
             let new = self.holdable(peer).filter(|(_, draft)| is_new(draft));
             let new = new
@@ -92,8 +92,15 @@ impl Mail {
 
     /// Counts an announcement, and repeats the requests for `peer` if the backoff is over.
     pub(super) fn repeat_holds_if_due(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
-        let contact = self.contacts.get_mut(peer);
-        if contact.is_some_and(|contact| contact.needs_friends() && contact.backoff.is_due()) {
+        if self
+            .contacts
+            .get(peer)
+            .is_some_and(|it| self.needs_friends(it, cx))
+            && self
+                .contacts
+                .get_mut(peer)
+                .is_some_and(|it| it.backoff.is_due())
+        {
             self.repeat_holds(peer, cx);
         }
         self.request_holds(peer, cx);
@@ -102,7 +109,7 @@ impl Mail {
     /// Repeats the hold requests for the oldest messages to `peer`. Those that a friend refused as
     /// full go first.
     fn repeat_holds(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
-        for friend in self.friends_for(peer) {
+        for friend in self.friends_for(peer, cx) {
             let had_no_room = |(_, draft): &(QueueKey, &Draft)| {
                 let request = self.outbox.hold_request(friend, draft);
                 let request = request.and_then(|number| self.outbox.get(number));
@@ -130,12 +137,22 @@ impl Mail {
         }
     }
 
+    /// Returns whether messages wait for a contact that is away. Outside a group, a contact that has
+    /// not been heard since the start is first searched for, because holding may cost credits.
+    fn needs_friends(&self, contact: &ContactState, cx: &Cx<'_, Self>) -> bool {
+        let is_away = || {
+            !contact.is_present(cx.now(), cx.config())
+                && (self.is_in_group() || !contact.is_silent())
+        };
+        !contact.open.is_empty() && (contact.is_unreachable || is_away())
+    }
+
     /// Returns the friends that are online, if `peer` is unreachable and has undelivered messages.
-    fn friends_for(&self, peer: Public) -> Vec<Public> {
+    fn friends_for(&self, peer: Public, cx: &Cx<'_, Self>) -> Vec<Public> {
         if !self
             .contacts
             .get(peer)
-            .is_some_and(ContactState::needs_friends)
+            .is_some_and(|it| self.needs_friends(it, cx))
         {
             return Vec::new();
         }
@@ -281,10 +298,4 @@ fn limit_to_repeated_bytes<'a>(
         has_room
     });
     first.map(|(queue_key, _)| queue_key).collect()
-}
-
-impl ContactState {
-    fn needs_friends(&self) -> bool {
-        self.is_unreachable && !self.open.is_empty()
-    }
 }

@@ -1,27 +1,45 @@
-//! Group membership when the *invitation*, the group's shared secret, changes.
+//! Group membership when the *invitation*, the group's shared secret, changes, or the application
+//! removes a member.
 //!
 //! A peer that starts with a new invitation cannot tell which of its contacts have got that too.
 //! Each is therefore a *former* member until a frame from it arrives, which proves that it has the
 //! invitation. Former members are still dialled, but nothing new is published to them: it would
 //! wait in the outbox, and reach them if the peer ever started with the old invitation again.
 
-use peerglass_core::{Cx, Saved};
+use std::collections::VecDeque;
+
+use peerglass_core::{Cx, Saved, Time};
 
 use super::Mail;
 use crate::frame::Frame;
-use crate::group::Group;
+use crate::group::{Group, MAX_MEMBERS};
 use crate::keys::Public;
 
 /// The row with the fingerprint of the last invitation.
 const ROW: &str = "member";
+/// The row with the removed members: a key and a big-endian date for each.
+const REMOVED: &str = "removed members";
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Membership {
     has_heard_other_group: bool,
     has_warned: bool,
+    /// The latest members that the application has removed, with the dates. The other members
+    /// still pass on their records.
+    removed: VecDeque<(Public, Time)>,
+}
+
+impl Membership {
+    pub(super) fn was_removed_since(&self, peer: Public, date: Time) -> bool {
+        self.removed.iter().any(|it| it.0 == peer && it.1 >= date)
+    }
 }
 
 impl Mail {
+    pub(crate) const fn is_in_group(&self) -> bool {
+        self.identity.group().is_some()
+    }
+
     /// Returns whether a saved identity has been in a group. Started without a group, it would
     /// announce its card unencrypted, and deliver the messages that are queued for former members.
     #[doc(hidden)]
@@ -32,6 +50,12 @@ impl Mail {
 
     /// Saves the invitation of this start. If it is new, all contacts become former members.
     pub(super) fn join_group(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
+        let removed = saved.get(REMOVED).unwrap_or_default().chunks(40);
+        self.membership.removed = VecDeque::from_iter(removed.filter_map(|entry| {
+            let (key, date) = entry.split_first_chunk()?;
+            let date = Time::from_nanos(u64::from_be_bytes(date.try_into().ok()?));
+            Some((Public::from_bytes(*key), date))
+        }));
         let fingerprint = self.identity.group().map(Group::fingerprint);
         if let Some(new) = fingerprint.filter(|it| saved.get(ROW) != Some(&it[..])) {
             cx.save(ROW, new);
@@ -41,11 +65,20 @@ impl Mail {
         }
     }
 
-    /// Notes a sign of life from a contact, direct or reported by a gateway.
-    pub(super) fn confirm_member(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
-        if self.contacts.set_former(peer, false, cx) {
-            self.upcalls.reachable(peer);
+    /// Removes a contact for the application. A member stays removed until it is heard again.
+    pub(super) fn remove_by_request(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+        if self.is_in_group() {
+            let date = self.date(cx);
+            let removed = &mut self.membership.removed;
+            removed.retain(|it| it.0 != peer);
+            removed.push_front((peer, date));
+            removed.truncate(MAX_MEMBERS);
+            let entry = |(key, date): &(Public, Time)| {
+                [&key.to_bytes()[..], &date.as_nanos().to_be_bytes()].concat()
+            };
+            cx.save(REMOVED, Vec::from_iter(removed.iter().flat_map(entry)));
         }
+        self.remove_contact(peer, cx);
     }
 
     /// Decrypts a group announcement, and passes other frames through. Returns `None` for an

@@ -35,6 +35,8 @@ const MIN_SEARCH_SPACING: Duration = Duration::from_secs(5);
 /// Bounds of the interval between searches for a silent contact.
 pub(super) const MIN_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_SEARCH_INTERVAL: Duration = Duration::from_secs(300);
+/// The number of announcements after which the dormant members of a group are dialled again.
+const REDIAL_EVERY: usize = 60;
 /// Maximum number of discovered addresses.
 const MAX_DISCOVERED: usize = 256;
 /// The minimum interval between card replies on one path.
@@ -209,7 +211,11 @@ impl Mail {
         let Some(contact) = self.contacts.get(peer) else {
             return;
         };
-        if contact.is_dormant_visitor(cx) {
+        // The absence of members outlasts a restart, so nothing else would heal a long partition.
+        let is_redial = self.is_in_group()
+            && (!self.presence.has_sent_first_announcements()
+                || self.presence.announcements.is_multiple_of(REDIAL_EVERY));
+        if contact.is_dormant_visitor(cx) && !is_redial {
             return;
         }
         let recent_since = cx.now() - cx.config().announce * 2;

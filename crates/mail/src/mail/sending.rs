@@ -270,8 +270,10 @@ impl Mail {
         let is_private = contact.is_private
             || !cx.config().has_plain()
             || path.is_some_and(|path| cx.config().is_private(path));
-        let card =
-            (!contact.has_our_card || forwards).then(|| self.identity.card(is_private).clone());
+        // A member may evict this peer while a friend holds the envelope, and cannot ask then.
+        let is_held = path.is_none() && self.identity.group().is_some();
+        let card = (!contact.has_our_card || forwards || is_held)
+            .then(|| self.identity.card(is_private).clone());
         let envelope = Envelope { card, items };
         contact.sealer.as_mut()?.seal(&envelope.encode())
     }
@@ -374,7 +376,7 @@ impl Mail {
         is_fresh: bool,
         cx: &mut Cx<'_, Self>,
     ) {
-        self.confirm_member(peer, cx);
+        self.note_sighting(peer, cx);
         let now = cx.now();
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
@@ -403,7 +405,7 @@ impl Mail {
 
     /// Handles an unauthenticated sign of life. A silent contact moves to probing.
     pub(super) fn mark_maybe_alive(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, Self>) {
-        self.confirm_member(peer, cx);
+        self.note_sighting(peer, cx);
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
         };

@@ -14,6 +14,7 @@ use crate::headers::Headers;
 use crate::interface::{Event, State};
 use crate::keys::Public;
 use crate::outbox::Draft;
+use crate::paths::Path;
 
 /// The notifications that the endpoint has not collected yet.
 #[derive(Clone, Debug, Default)]
@@ -29,6 +30,7 @@ pub(crate) struct Upcalls {
     controls: Vec<Control>,
     reachable: BTreeSet<Public>,
     unanswered: BTreeSet<Public>,
+    lost_paths: Vec<Path>,
     /// The topic and the final state of each failed copy of a publication.
     failed_copies: Vec<(String, State)>,
 }
@@ -60,6 +62,15 @@ impl Upcalls {
 
     pub(crate) fn take_unanswered(&mut self) -> BTreeSet<Public> {
         take(&mut self.unanswered)
+    }
+
+    /// Notes that a path to a contact has closed.
+    pub(super) fn lost(&mut self, path: Path) {
+        self.lost_paths.extend(self.is_enabled.then_some(path));
+    }
+
+    pub(crate) fn take_lost_paths(&mut self) -> Vec<Path> {
+        take(&mut self.lost_paths)
     }
 
     /// Notes that a message has ended undelivered, if it is a copy of a publication. The outbox

@@ -4,9 +4,10 @@
 //! needs its slot. An evicted visitor is added again when it returns. The ids of its messages and
 //! requests are stored separately from the contact, so deduplication survives the eviction.
 
+use core::cmp::Reverse;
 use core::time::Duration;
 
-use peerglass_core::{Cx, Time};
+use peerglass_core::Cx;
 
 use super::Mail;
 use super::contacts::{ContactState, Liveness, Provenance};
@@ -49,7 +50,17 @@ impl Mail {
         }
     }
 
-    /// Removes the visitors that have been absent longest, until there is room for one more.
+    /// Returns whether a contact can be added without evicting a member that others rely on.
+    pub(super) fn has_spare_contact(&self, cx: &Cx<'_, Self>) -> bool {
+        let needed = self.evictions_needed();
+        let spare = self
+            .evictable_visitors(cx)
+            .filter(|it| it.1.eviction_cost() == 0);
+        spare.take(needed).count() == needed
+    }
+
+    /// Removes visitors until there is room for one more: those that lose least, and of those the
+    /// ones that have been absent longest.
     pub(super) fn make_room_for_visitor(&mut self, cx: &mut Cx<'_, Self>) {
         let needed = self.evictions_needed();
         if needed == 0 {
@@ -57,15 +68,22 @@ impl Mail {
         }
         let mut evictable_visitors: Vec<_> = self
             .evictable_visitors(cx)
-            .map(|(peer, contact)| (contact.last_heard(), peer))
+            .map(|(peer, contact)| {
+                (
+                    contact.eviction_cost(),
+                    Reverse(contact.last_seen.absence),
+                    contact.last_seen.date,
+                    peer,
+                )
+            })
             .collect();
         evictable_visitors.sort_unstable();
-        for (_, peer) in evictable_visitors.into_iter().take(needed) {
+        for (.., peer) in evictable_visitors.into_iter().take(needed) {
             self.remove_contact(peer, cx);
         }
     }
 
-    /// Notes how long each visitor has been absent, and removes those absent for `forget_visitors`.
+    /// Silences the dormant visitors, and removes those absent for `forget_visitors`.
     pub(super) fn maintain_visitors(&mut self, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         for contact in self
@@ -74,7 +92,6 @@ impl Mail {
             .values_mut()
             .filter(|contact| contact.is_visitor())
         {
-            contact.last_seen = contact.last_heard().or(Some(now));
             // The layers send their records and searches to every contact that is not silent.
             if contact.is_dormant_visitor(cx) && !contact.has_pending() {
                 let delay = Duration::ZERO;
@@ -85,7 +102,7 @@ impl Mail {
         if let Some(absence) = self.presence.forget_visitors {
             let gone = self
                 .evictable_visitors(cx)
-                .filter(|(_, contact)| contact.is_absent_for(absence, now));
+                .filter(|(_, contact)| contact.is_absent_for(absence));
             for peer in gone.map(|(peer, _)| peer).collect::<Vec<_>>() {
                 self.remove_contact(peer, cx);
             }
@@ -106,12 +123,10 @@ impl Mail {
         &self,
         cx: &Cx<'_, Self>,
     ) -> impl Iterator<Item = (Public, &ContactState)> {
-        let now = cx.now();
-        let announce = cx.config().announce;
-        let contacts = self.contacts.known.iter().map(|(peer, it)| (*peer, it));
-        contacts.filter(move |(peer, contact)| {
+        let (now, config) = (cx.now(), cx.config());
+        self.contacts.iter().filter(move |(peer, contact)| {
             contact.is_visitor()
-                && !contact.is_online(now, announce)
+                && !contact.is_present(now, config)
                 && !self.admission.has_any(*peer)
                 && !self.inbox.has_any(*peer)
                 && !self.requests.involves(*peer)
@@ -123,12 +138,12 @@ impl Mail {
 impl ContactState {
     /// Returns whether this is a visitor that is dialled only if something waits for it.
     pub(super) fn is_dormant_visitor(&self, cx: &Cx<'_, Mail>) -> bool {
-        self.is_absent_for(cx.config().life.max(MIN_DIAL_PERIOD), cx.now())
+        self.is_absent_for(cx.config().life.max(MIN_DIAL_PERIOD))
     }
 
     /// Returns whether this is a visitor that has not been seen for `time`.
-    fn is_absent_for(&self, time: Duration, now: Time) -> bool {
-        self.is_visitor() && self.last_heard().is_some_and(|heard| heard + time <= now)
+    fn is_absent_for(&self, time: Duration) -> bool {
+        self.is_visitor() && self.last_seen.absence >= time
     }
 
     /// Returns whether this is a visitor. Providers that gateways introduce have their own limit.
@@ -136,9 +151,12 @@ impl ContactState {
         matches!(self.provenance, Provenance::AutoAdded | Provenance::Member)
     }
 
-    fn last_heard(&self) -> Option<Time> {
-        let heard = self.paths.iter().filter_map(|known| known.heard);
-        heard.chain(self.last_seen).max()
+    /// Ranks what an eviction would end: nothing, a durable subscription, or its copies too.
+    fn eviction_cost(&self) -> u8 {
+        match self.is_subscriber && !self.is_expired {
+            true => 1 + u8::from(!self.open.is_empty()),
+            false => 0,
+        }
     }
 }
 

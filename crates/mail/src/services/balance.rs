@@ -58,7 +58,7 @@ impl<P: Host> Layer<'_, P> {
                 continue;
             }
             let contact = self.mail.contacts.get(provider);
-            let is_online = contact.is_some_and(|it| it.is_online(now, cx.config().announce));
+            let is_online = contact.is_some_and(|it| it.is_present(now, cx.config()));
             let has_path = contact.is_some_and(|it| it.paths.has_private(now, cx.config()));
             if query.is_private && !has_path {
                 // The search looks for a private path. A probe would count against the provider.

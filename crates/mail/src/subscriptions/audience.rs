@@ -69,12 +69,18 @@ impl<P: Host> Layer<'_, P> {
         });
         let mut index = Index::new(all.chain(suspended), salt);
         index.revision = revision;
+        if self.mail.is_in_group() {
+            let mut unknown = self.state.exchanges.unknown();
+            index.unknown = unknown.find(|it| self.mail.contacts.is_current(*it));
+        }
         let before = core::mem::replace(&mut self.state.index, index);
         self.on_new_index(&before);
     }
 
     fn access(&self, peer: Public) -> Access {
-        if peer != self.mail.identity.key() && !self.mail.contacts.is_current(peer) {
+        if self.mail.contacts.is_expired(peer) {
+            Access::Suspended { is_visitor: false }
+        } else if peer != self.mail.identity.key() && !self.mail.contacts.is_current(peer) {
             Access::None
         } else if self.is_visitor(peer) {
             Access::Public
@@ -110,7 +116,7 @@ impl<P: Host> Layer<'_, P> {
         let now = cx.now();
         let config = cx.config();
         let has_path = self.mail.contacts.get(peer).is_none_or(|contact| {
-            contact.is_online(now, config.announce)
+            contact.is_present(now, config)
                 && (!is_private || contact.paths.has_private(now, config))
         });
         interest.is_open && has_path && !self.is_dead(peer, cx)
@@ -166,6 +172,11 @@ impl<P: Host> Layer<'_, P> {
         self.refresh_index();
         let index = &self.state.index;
         let mut matches = Matches::default();
+        matches.omitted.unknown = index.unknown.or(self
+            .state
+            .pulls
+            .failed
+            .filter(|it| self.mail.contacts.is_current(*it)));
         let mut former_groups = BTreeSet::new();
         let mut suspended_groups = BTreeSet::new();
         for number in index.matching(&publish.draft.topic) {

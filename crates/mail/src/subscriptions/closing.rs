@@ -21,7 +21,6 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn check_drained(&mut self, cx: &mut Cx<'_, P>) {
         let state = &*self.state;
         let is_drained = !state.draining.is_empty()
-            && self.mail.outbox().own() == 0
             && self.mail.admission.is_empty()
             && state.jobs.len() == 0
             && state.publishing.is_empty()
@@ -29,13 +28,17 @@ impl<P: Host> Layer<'_, P> {
             && state.outgoing.unsent().next().is_none();
         // Wait for the subscribers' confirmations, so that the totals include the latest losses in
         // transit.
-        if is_drained && self.unconfirmed(cx).is_empty() && !self.mail.has_queued_publications() {
+        if is_drained
+            && let Some(for_expired) = self.mail.only_expired_copies()
+            && self.unconfirmed(cx).is_empty()
+            && !self.mail.has_queued_publications()
+        {
             let state = &mut *self.state;
             state.log_dropped(cx);
             let mut totals = state.drops.totals();
-            // These are reported but not recorded as dropped: their silent subscribers may yet
-            // confirm them.
-            let unacked = state.outgoing.unacked() as u64;
+            // These are reported but not recorded as dropped: their silent or expired subscribers
+            // may yet confirm them.
+            let unacked = (state.outgoing.unacked() + for_expired) as u64;
             if unacked > 0 {
                 *totals.entry(DropReason::Unconfirmed.name()).or_default() += unacked;
             }

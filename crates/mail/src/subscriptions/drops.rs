@@ -94,7 +94,7 @@ impl DropReason {
             Self::Ended => "the subscription has ended, or its peer was removed",
             Self::Expired => "they expired before a subscriber or a worker had taken them",
             Self::Former => "a subscriber has not been heard under this peer's invitation",
-            Self::Lapsed => "the subscriber stopped answering, and is not `durable`",
+            Self::Lapsed => "the subscriber stopped answering, and is not `durable` or has expired",
             Self::Lost => "they were lost on the way, and only durable ones are sent again",
             Self::Misdirected => "the topic has only another kind of receiver",
             Self::NoSubscriber => {

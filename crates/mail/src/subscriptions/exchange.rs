@@ -2,8 +2,8 @@
 //!
 //! Each [`Notice`] states the version of its sender's list and acknowledges that of its receiver's.
 //! A peer *queries* a contact, with backoff, until both are current. Lists are whole and versioned,
-//! so lost, reordered and replayed notices do no harm. Two peers that have never published or
-//! subscribed exchange nothing.
+//! so lost, reordered and replayed notices do no harm. Outside a group, two peers that have never
+//! published or subscribed exchange nothing.
 //!
 //! There is no heartbeat. A query also probes a subscriber that is offline or acknowledges no
 //! copies. If that stays unanswered, the subscriptions that are not durable are suspended until the
@@ -13,21 +13,25 @@
 //! private, until this peer publishes plainly or has a new list. While a query or a plain copy
 //! keeps the exchange plain, unacknowledged private copies trigger no probe.
 
+mod expiry;
+mod gossip;
+mod rows;
+
 use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::internal::Alarm;
-use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Saved, Time, backoff};
 
 use super::drops::DropReason;
-use super::wire::{Interest, Notice, Version};
-use super::{Host, Layer, Timer};
+use super::wire::{Interest, Notice, Session, Version};
+use super::{Host, Layer, Timer, records};
 use crate::config::Strangers;
 use crate::envelope::Channel;
 use crate::interface::State;
 use crate::keys::Public;
 use crate::mail::control::Control;
+use crate::paths::Path;
 
 /// The lists of contacts.
 const ROW: &str = "interests";
@@ -45,7 +49,9 @@ const LONGEST_BACKOFF: u32 = 15;
 pub(super) struct Exchanges {
     all: BTreeMap<Public, Exchange>,
     next_row: u64,
-    /// Grows whenever [`Self::interests`] changes.
+    /// Whether any were saved before this start.
+    are_restored: bool,
+    /// Grows whenever [`Self::interests`] or [`Self::unknown`] changes.
     pub(super) revision: u64,
     // The next three fields save each publication a scan of all contacts.
     /// The revision of the contact table at which every contact was last known to have an exchange.
@@ -63,12 +69,20 @@ pub(super) struct Exchange {
     /// The contact's list, ordered by id.
     list: Vec<Interest>,
     version: Version,
+    /// A member's signature of the list's durable part, and the digest in its last notice.
+    signature: Option<[u8; 64]>,
+    digest: Option<u64>,
+    /// This peer's session with a member, and the beginning of the member's with this peer.
+    session: Option<Session>,
+    remote_session: Option<Time>,
+    /// Whether the member had expired when `session` was last maintained.
+    is_expired: bool,
     /// Whether the contact has stopped answering, so that only its durable subscriptions count.
     is_suspended: bool,
     /// The date at which the suspended subscriptions are forgotten.
     forgets_at: Option<Time>,
-    /// Whether the list lacks forgotten subscriptions, or the fields that a version up to 0.1.3 did
-    /// not save.
+    /// Whether the list lacks subscriptions that were forgotten or not passed on, or fields that an
+    /// earlier version did not save.
     is_partial: bool,
     /// Whether queries take only private paths.
     is_private: bool,
@@ -85,7 +99,7 @@ pub(super) struct Exchange {
     alarm: Alarm,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Query {
     since: Time,
     /// The time at which calls stop waiting for it.
@@ -103,7 +117,7 @@ impl Exchanges {
     pub(super) fn restore(saved: &Saved) -> Self {
         let mut exchanges = Self::default();
         for (row, bytes) in saved.row(ROW) {
-            exchanges.next_row = row + 1;
+            (exchanges.next_row, exchanges.are_restored) = (row + 1, true);
             exchanges.all.extend(Exchange::restore(row, bytes));
         }
         exchanges
@@ -138,7 +152,7 @@ impl Exchanges {
         let unknown = self
             .all
             .iter()
-            .filter(|entry| entry.1.version == Version::default());
+            .filter(|it| it.1.version == Version::default());
         unknown.map(|it| *it.0)
     }
 
@@ -175,6 +189,7 @@ impl Exchanges {
     fn entry(&mut self, peer: Public) -> &mut Exchange {
         self.all.entry(peer).or_insert_with(|| {
             self.next_row += 1;
+            self.revision += 1;
             Exchange {
                 row: self.next_row - 1,
                 ..Exchange::default()
@@ -189,7 +204,7 @@ impl<P: Host> Layer<'_, P> {
         for peer in Vec::from_iter(self.state.exchanges.all.keys().copied()) {
             self.maintain_exchange(peer, cx);
         }
-        if self.state.is_in_use() {
+        if self.state.is_in_use(self.mail) {
             self.start_exchanges(false, cx);
         }
     }
@@ -236,7 +251,7 @@ impl<P: Host> Layer<'_, P> {
         layer.outgoing.clear_stall(peer);
         // A visitor may have become a contact.
         (layer.exchanges.covered_revision, layer.index.revision) = (None, None);
-        if layer.is_in_use() || layer.exchanges.get(peer).is_some() {
+        if layer.is_in_use(self.mail) || layer.exchanges.get(peer).is_some() {
             let exchange = layer.exchanges.entry(peer);
             exchange.restart_query(cx.now());
             if let Some(query) = &mut exchange.query {
@@ -245,16 +260,20 @@ impl<P: Host> Layer<'_, P> {
             self.maintain_exchange(peer, cx);
             self.poll_workers_now(peer, cx);
         }
+        if self.mail.contacts.is_friend(peer) {
+            self.pull_from(peer, false, true, cx);
+        }
     }
 
     /// Handles an announcement. The delivery layer reports a contact's return only if it had marked
     /// the contact as silent.
-    pub(crate) fn on_announcement(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(crate) fn on_announcement(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, P>) {
         self.recheck_workers_of(peer);
         let exchange = self.state.exchanges.all.get_mut(&peer);
         if exchange.is_some_and(|it| it.restart_query(cx.now())) {
             self.maintain_exchange(peer, cx);
         }
+        self.compare_digests(peer, cx.config().is_private(path), cx);
     }
 
     pub(super) fn on_exchange_timer(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
@@ -262,6 +281,7 @@ impl<P: Host> Layer<'_, P> {
         if exchange.is_some_and(|it| it.alarm.is_due(cx.now())) {
             self.maintain_exchange(peer, cx);
         }
+        self.on_pull_timer(cx);
         self.resume_waiting(cx);
     }
 
@@ -278,12 +298,17 @@ impl<P: Host> Layer<'_, P> {
         }
         let requests_reply = notice.requests_reply;
         let has_list = notice.list.is_some();
+        let (digest, session) = (notice.digest, notice.session);
         let has_changed = exchange.learn(peer, notice, cx) || has_list;
         let is_settled = exchange.is_settled(own);
         if is_settled {
             exchange.query = None;
         }
         self.state.exchanges.revision += u64::from(has_changed);
+        self.maintain_session(peer, cx);
+        if let Some(session) = session {
+            self.learn_session(peer, session, cx);
+        }
         self.recheck_workers_of(peer);
         let is_private = control.path.is_some_and(|it| cx.config().is_private(it));
         if is_private {
@@ -299,6 +324,13 @@ impl<P: Host> Layer<'_, P> {
         if has_list {
             self.cancel_copies(peer, |_| true, DropReason::Ended, cx);
             self.poll_workers_now(peer, cx);
+        }
+        // The digest covers the sender's own list, so it can be compared only once that is known.
+        let exchange = self.state.exchanges.entry(peer);
+        if exchange.is_current && self.mail.is_in_group() {
+            let is_first = core::mem::replace(&mut exchange.digest, digest).is_none();
+            let is_forced = is_first && self.mail.contacts.is_friend(peer);
+            self.pull_from(peer, is_private, is_forced, cx);
         }
         self.state.exchanges.watch(peer, cx);
         self.state.outgoing.clear_stall(peer);
@@ -334,9 +366,16 @@ impl<P: Host> Layer<'_, P> {
             }
             return;
         };
-        let is_online = contact.is_online(now, cx.config().announce);
+        let is_online = contact.is_present(now, cx.config());
         let is_visitor = contact.is_untrusted();
         self.forget_suspended(peer, cx);
+        self.maintain_session(peer, cx);
+        if self.mail.contacts.is_expired(peer) {
+            let exchange = self.state.exchanges.entry(peer);
+            exchange.alarm.fire(now);
+            (exchange.query, exchange.is_current) = (None, false);
+            return;
+        }
         let lacks_list = self.state.exchanges.entry(peer).acknowledged != Some(own);
         if lacks_list && self.state.own.has_subscribed {
             self.set_privacy(peer, false, cx);
@@ -358,6 +397,14 @@ impl<P: Host> Layer<'_, P> {
         } else if has_copies {
             exchange.set_alarm(peer, exchange.last_heard + PROBE_DELAY, cx);
         }
+    }
+
+    /// Lets no call wait for the list of a member that is known to be away.
+    fn skip_query(&mut self, peer: Public, now: Time) {
+        (self.state.exchanges.entry(peer).query).get_or_insert(Query {
+            deadline: now,
+            ..Query::default()
+        });
     }
 
     /// Starts or continues a query. After its timeout, the query is repeated only if `is_expected`:
@@ -415,7 +462,7 @@ impl<P: Host> Layer<'_, P> {
         let layer = &mut *self.state;
         let exchange = layer.exchanges.entry(peer);
         let lacks_list = exchange.acknowledged.is_some_and(|it| it != version);
-        let notice = Notice {
+        let mut notice = Notice {
             version,
             list: lacks_list.then(|| layer.own.interests().cloned().collect()),
             // The contact sends its list again to a peer that states none.
@@ -423,7 +470,14 @@ impl<P: Host> Layer<'_, P> {
                 .filter(|_| !exchange.is_partial)
                 .unwrap_or_default(),
             requests_reply,
+            session: exchange.session,
+            ..Notice::default()
         };
+        if let Some(group) = self.mail.identity.group() {
+            let secret = self.mail.identity.secret();
+            notice.signature = lacks_list.then(|| records::sign(&notice, secret, group));
+            notice.digest = Some(self.stated_digest());
+        }
         let body = notice.encode().into();
         self.with_mail(cx, |mail, cx| {
             mail.send_control(peer, Channel::Subscriptions, body, is_private, cx)
@@ -536,6 +590,10 @@ impl Exchange {
         if let Some(list) = notice.list {
             (self.list, self.version, self.is_partial) = (list, notice.version, false);
             self.list.sort_by_key(|it| it.id);
+            self.signature = notice.signature;
+        } else if notice.digest.is_some() && notice.version == self.version {
+            // Version 0.1.4 saved the list without its signature.
+            self.is_partial |= self.signature.is_none();
         }
         self.is_current = self.version == notice.version && !self.is_partial;
         self.has_restarted = false;
@@ -551,46 +609,5 @@ impl Exchange {
 
     fn set_alarm<P: Host>(&mut self, peer: Public, at: Time, cx: &mut Cx<'_, P>) {
         self.alarm.set(at, P::timer(Timer::Exchange(peer)), cx);
-    }
-
-    fn save<P: Host>(&self, peer: Public, cx: &mut Cx<'_, P>) {
-        let notice = Notice {
-            version: self.version,
-            list: Some(self.list.clone()),
-            ..Notice::default()
-        };
-        let mut out = Vec::new();
-        put_bytes_field(&mut out, 1, &peer.to_bytes());
-        put_bytes_field(&mut out, 2, &notice.encode());
-        put_varint_field(&mut out, 3, self.is_suspended.into());
-        put_varint_field(&mut out, 4, self.is_private.into());
-        put_varint_field(&mut out, 15, self.is_partial.into());
-        if let Some(date) = self.forgets_at {
-            put_varint_field(&mut out, 16, date.as_nanos());
-        }
-        cx.save((ROW, self.row), out);
-    }
-
-    fn restore(row: u64, bytes: &[u8]) -> Option<(Public, Self)> {
-        let mut peer = None;
-        let mut exchange = Self::default();
-        let mut fields = FieldReader::new(bytes);
-        exchange.is_partial = true;
-        while let Some((field, value)) = fields.next().ok()? {
-            match field {
-                1 => peer = value.bytes().ok()?.try_into().ok().map(Public::from_bytes),
-                2 => {
-                    let notice = Notice::decode(value.bytes().ok()?).ok()?;
-                    (exchange.version, exchange.list) = (notice.version, notice.list?);
-                }
-                3 => exchange.is_suspended = value.varint().ok()? != 0,
-                4 => exchange.is_private = value.varint().ok()? != 0,
-                15 => exchange.is_partial = value.varint().ok()? != 0,
-                16 => exchange.forgets_at = Some(Time::from_nanos(value.varint().ok()?)),
-                _ => {}
-            }
-        }
-        exchange.is_partial &= exchange.is_suspended || !exchange.list.is_empty();
-        Some((peer?, Self { row, ..exchange }))
     }
 }

@@ -9,12 +9,15 @@ use std::sync::Arc;
 
 use super::pattern::check_pattern;
 use super::wire::{Interest, Member};
+use crate::keys::Public;
 
 /// The subscriptions of this peer and of its contacts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Index {
     /// The revisions that it was built from. `None` if it has to be rebuilt.
     pub(super) revision: Option<[u64; 4]>,
+    /// A member of the group whose subscriptions are unknown.
+    pub(super) unknown: Option<Public>,
     pools: Vec<Pool>,
     root: Node,
 }
@@ -41,7 +44,7 @@ pub(super) enum Access {
     /// A former member of this peer's group (closed network) gets none, and takes no jobs. It is
     /// indexed to count what it misses.
     None,
-    /// A suspended subscription gets none either, and is indexed for the same reason.
+    /// A suspended subscription gets none either, nor does an expired member's.
     Suspended {
         is_visitor: bool,
     },
@@ -155,7 +158,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::keys::Public;
     use crate::subscriptions::pattern;
 
     proptest! {

@@ -58,6 +58,8 @@ pub(super) struct Omitted {
     pub(super) former: usize,
     /// The same for suspended subscriptions.
     pub(super) suspended: usize,
+    /// A member of the closed network that may have, or know of, further subscriptions.
+    pub(super) unknown: Option<Public>,
 }
 
 /// A subscription that matches a publication.
@@ -111,6 +113,16 @@ impl<P: Host> Layer<'_, P> {
             (audiences, _) = self.audiences(publish, cx);
             plan = self.plan_copies(tag, &audiences, length, cx.config());
         }
+        let is_short_of_room = |(peer, _): &(Public, Members)| {
+            let contact = self.mail.contacts.get(*peer);
+            contact.is_some_and(|it| it.open.len() < cx.config().each)
+                && !self
+                    .mail
+                    .has_room_for_all(audiences.len(), length, cx.config())
+        };
+        if plan.full.iter().any(is_short_of_room) && self.cancel_expired_copies(cx) {
+            plan = self.plan_copies(tag, &audiences, length, cx.config());
+        }
         let result = match plan.full.first() {
             Some((peer, members))
                 if publish.waits && self.could_fit(*peer, &audiences, length, cx.config()) =>
@@ -121,8 +133,8 @@ impl<P: Host> Layer<'_, P> {
             Some((peer, _)) if !publish.skips_full => {
                 self.state
                     .note_dropped(DropReason::Refused, &publish.draft.topic, 1, cx);
-                // A retry must not count the suspended subscriptions twice.
-                omitted.suspended = 0;
+                // A retry must not count these twice.
+                (omitted.suspended, omitted.unknown) = (0, None);
                 Err(no_room(&publish.draft.topic, *peer))
             }
             _ => Ok(self.apply_plan(plan, publish, cx)),
@@ -144,6 +156,16 @@ impl<P: Host> Layer<'_, P> {
         let visitors = usize::from(omitted.has_visitor);
         let former = omitted.former;
         (self.state).note_dropped(DropReason::Lapsed, topic, count * omitted.suspended, cx);
+        if let Some(peer) = omitted.unknown {
+            self.state.warn_dropped(DropReason::Unknown, topic, count, cx, || {
+                format!(
+                    "a publication to {topic:?} may have missed a subscriber, because this peer \
+                     lacks subscriptions that the member {} has or knows of: publish again when \
+                     it is online, or `remove` it",
+                    peer.short()
+                )
+            });
+        }
         if !has_no_audience {
             (self.state).note_dropped(DropReason::Visitor, topic, count * visitors, cx);
             return (self.state).note_dropped(DropReason::Former, topic, count * former, cx);
@@ -166,14 +188,14 @@ impl<P: Host> Layer<'_, P> {
                 || warning(why),
             );
         }
-        if omitted.suspended > 0 {
+        if omitted.suspended > 0 || omitted.unknown.is_some() {
             return;
         }
         let unknown = self
             .state
             .exchanges
             .unknown()
-            .find(|it| !self.is_visitor(*it));
+            .find(|it| !self.is_visitor(*it) && !self.mail.contacts.is_expired(*it));
         if let Some(peer) = unknown {
             self.state.warn_dropped(DropReason::Unknown, topic, count, cx, || {
                 warning(&format!(

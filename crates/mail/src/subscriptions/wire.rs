@@ -1,5 +1,6 @@
 //! Lists of interests, and the control items that carry them.
 
+use peerglass_core::Time;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
 use super::report::MAX_PREFETCH;
@@ -94,7 +95,15 @@ pub(super) fn text(bytes: &[u8]) -> Result<String, WireError> {
     String::from_utf8(bytes.to_vec()).map_err(|_| WireError::Invalid("a name is not UTF-8"))
 }
 
-/// The control item that carries a list.
+/// The time in which a publisher has made every copy for a member's durable subscriptions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Session {
+    /// The publisher's date, which only identifies and orders its sessions.
+    pub(super) began: Time,
+    pub(super) follows_expiry: bool,
+}
+
+/// The control item that carries a list. Only a group's members use the last three fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Notice {
     /// The version of the sender's list.
@@ -105,6 +114,12 @@ pub(super) struct Notice {
     pub(super) known: Version,
     /// Whether the sender waits for an answer.
     pub(super) requests_reply: bool,
+    /// The owner's signature of the durable part of `list`.
+    pub(super) signature: Option<[u8; 64]>,
+    /// The digest of all durable subscriptions that the sender knows.
+    pub(super) digest: Option<u64>,
+    /// The sender's session with the receiver.
+    pub(super) session: Option<Session>,
 }
 
 impl Notice {
@@ -118,6 +133,16 @@ impl Notice {
         put_varint_field(&mut out, 6, self.list.is_some().into());
         for interest in self.list.iter().flatten() {
             put_bytes_field(&mut out, 7, &interest.encode());
+        }
+        if let Some(signature) = &self.signature {
+            put_bytes_field(&mut out, 8, signature);
+        }
+        if let Some(digest) = self.digest {
+            put_varint_field(&mut out, 9, digest);
+        }
+        if let Some(session) = self.session {
+            put_varint_field(&mut out, 10, session.began.as_nanos());
+            put_varint_field(&mut out, 11, session.follows_expiry.into());
         }
         out
     }
@@ -143,6 +168,12 @@ impl Notice {
                         return Err(WireError::Invalid("a list of interests is too long"));
                     }
                 }
+                8 => notice.signature = value.bytes()?.try_into().ok(),
+                9 => notice.digest = Some(value.varint()?),
+                10 => {
+                    notice.session.get_or_insert_default().began = Time::from_nanos(value.varint()?)
+                }
+                11 => notice.session.get_or_insert_default().follows_expiry = value.varint()? != 0,
                 _ => {}
             }
         }
@@ -166,7 +197,10 @@ mod tests {
             prefetch in 0..=MAX_PREFETCH,
             pattern: String,
             queue: Option<String>,
+            (digest, signature, began) in any::<(Option<u64>, Option<[u8; 64]>, Option<u64>)>(),
         ) {
+            let began = began.map(Time::from_nanos);
+            let session = began.map(|began| Session { began, follows_expiry: is_open });
             let interest = Interest {
                 id, pattern, queue, is_durable, is_open, prefetch, takes_transient, reports_begun,
                 reports_backlog,
@@ -174,7 +208,9 @@ mod tests {
             let most = MAX_LIST / size([&interest]);
             for length in [None, Some(0), Some(most), Some(most + 1)] {
                 let list = length.map(|length| vec![interest.clone(); length]);
-                let notice = Notice { version, list, known, requests_reply };
+                let notice = Notice {
+                    version, list, known, requests_reply, signature, digest, session,
+                };
                 let decoded = Notice::decode(&notice.encode()).ok();
                 prop_assert_eq!(decoded, (length <= Some(most)).then_some(notice));
             }

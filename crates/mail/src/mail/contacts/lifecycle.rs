@@ -11,6 +11,7 @@ use crate::envelope::Kind;
 use crate::interface::{Contact, Event, State};
 use crate::keys::Public;
 use crate::mail::Mail;
+use crate::member::Sighting;
 use crate::outbox::Outbox;
 use crate::paths::Path;
 
@@ -84,6 +85,7 @@ impl Mail {
         };
         cx.save((Contacts::ROW, row), contact.save());
         self.contacts.known.insert(peer, contact);
+        self.set_sighting(peer, Sighting::default(), cx);
         if let Some(stranger) = stranger.filter(|it| it.has_sent_message) {
             // The peer's retransmissions have backed off. An announcement resumes them.
             self.announce_on(stranger.is_private, false, cx);
@@ -124,7 +126,8 @@ impl Mail {
         // A card that the application obtained out of band is safe to dial.
         contact.is_private &= !(is_explicit && is_plain && is_newer);
         contact.provenance = provenance;
-        if is_adopted {
+        let is_new_friend = is_friend && !contact.is_friend && self.identity.group().is_some();
+        if is_adopted || is_new_friend {
             self.upcalls.reachable(peer);
         }
         contact.is_friend = is_friend;
@@ -220,7 +223,7 @@ impl Mail {
                     .is_some_and(|draft| draft.to == old)
             });
         }
-        self.remove_contact(old, cx);
+        self.remove_by_request(old, cx);
         self.expedite_search(new, cx);
         self.send_pending(new, cx);
     }

@@ -235,6 +235,7 @@ impl Mail {
             let lost: Vec<Path> = paths.filter(|path| is_lost(*path)).collect();
             for path in &lost {
                 contact.paths.lost(*path, now);
+                self.upcalls.lost(*path);
             }
             for flight in contact.flights.values_mut() {
                 if !flight.is_suspended() && flight.paths.iter().any(|path| lost.contains(path)) {
