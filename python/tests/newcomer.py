@@ -4,6 +4,7 @@ import os
 import shlex
 import shutil
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from types import ModuleType
 
@@ -44,9 +45,16 @@ PROGRAMS = {
 
 
 def follow_offline(
-    reader: ModuleType, page: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    reader: ModuleType,
+    page: Path,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    network: Sequence[str | Path] = ("sh", "-ec", WITH_LAN, "-"),
 ) -> None:
-    """Runs the script `reader` on a page, in the folder `work` below `tmp_path`."""
+    """Runs the script `reader` on a page, in the folder `work` below `tmp_path`.
+
+    `network` is a command that builds the network, and then runs its further arguments.
+    """
     for folder in ("bin", "home", "work"):
         (tmp_path / folder).mkdir(exist_ok=True)
     for name, script in PROGRAMS.items():
@@ -63,4 +71,4 @@ def follow_offline(
         monkeypatch.delenv("PEERGLASS_DATA_DIR", raising=False)
 
     follow = [sys.executable, reader.__file__, page]
-    run_offline([*CONTAINED, "sh", "-ec", WITH_LAN, "-", *follow], tmp_path / "work")
+    run_offline([*CONTAINED, *network, *follow], tmp_path / "work")

@@ -1,8 +1,23 @@
 """pairs.py [SEED]: the share of pairs that connect directly, in a model of `share --anywhere`.
 
 The protocol follows "Hole punching" in docs/reference/nat.md, with the constants of crates/node.
-"Estimate" on that page has the sources and the limits. Peer 2n is a sender, peer 2n + 1 is its
-receiver, and the peers after the homes are relays.
+It does not run the node's code. Peer 2n is a sender, peer 2n + 1 is its receiver, and the peers
+after the homes are relays. The inputs are:
+
+- 18 % random-port NATs. 82 % allow UDP hole punching (Ford, Srisuresh and Kegel, 2005, before
+  carrier-grade NAT spread); the rest are assumed to have random ports.
+- 5 % without UDP (RFC 9308, section 2), and 42 % with IPv6
+  (https://blog.apnic.net/2026/04/28/google-hits-50-ipv6/).
+- Port mapping in 25 % of homes with UDP, an assumption: most of 120,000 homes gave no UPnP data
+  (DiCioccio et al., 2012).
+- Also assumed: these properties are independent; every home has an IPv4 NAT and admits only
+  answers; links have a median delay of 50 ms and lose 1 %; relays are up for 20 minutes, down for
+  10, and refuse no peer. Lookups are those of meeting.toml.
+
+The sampling error is 1 to 1.5 points (95 % confidence). The model has no router that blocks port
+scans, and no carrier that spreads a customer over several addresses. Both defeat the 256 sockets.
+DCUtR alone connects 60 % of its pairs. On the public IPFS network, DCUtR succeeds in 70 ± 7 % of
+attempts (Trautwein et al., 2025, https://arxiv.org/abs/2510.27500).
 """
 
 import statistics

@@ -29,7 +29,7 @@ def run(*command: str | Path, **options: Any) -> str:
     try:
         return subprocess.check_output(words, encoding="utf-8", **{"cwd": ROOT} | options).strip()
     except FileNotFoundError:
-        sys.exit(f"error: cannot start `{words[0]}`: install it (see docs/reference/platforms.md)")
+        sys.exit(f"error: cannot start `{words[0]}`: install it (see xtask/release/README.md)")
     except subprocess.CalledProcessError as error:
         sys.exit(f"{error.output}error: `{shlex.join(words)}` failed: see above")
 

@@ -155,7 +155,7 @@ async fn mixed(listen: &str) -> (Vec<TestNode>, Vec<Peer>) {
 }
 
 /// Computes the key of provider records on the network `private`, as
-/// `docs/reference/privacy.md` defines it.
+/// `docs/privacy.md` defines it.
 fn provider_key(cid: &peerglass_store::Cid) -> RecordKey {
     let input = [b"peerglass/provider/1/".as_slice(), &cid.hash().to_bytes()].concat();
     let digest = peerglass_core::Key::of(&input).to_bytes();

@@ -208,7 +208,7 @@ async fn two_receivers_complete_each_other_when_neither_source_has_everything() 
     world.assert_unknown(&share);
 }
 
-/// Computes a proof as `docs/reference/privacy.md` defines it.
+/// Computes a proof as `src/proof.rs` defines it.
 fn proof(cid: &Cid, prover: PeerId, verifier: PeerId) -> Vec<u8> {
     let key = blake3::derive_key("peerglass proof 1: knows a CID", &cid.hash().to_bytes());
     let ids = [prover.to_bytes(), verifier.to_bytes()].concat();
