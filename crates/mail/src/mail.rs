@@ -38,6 +38,7 @@ mod visitors;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use peerglass_core::internal::Alarm;
@@ -63,7 +64,7 @@ use crate::headers::Headers;
 use crate::interface::{self, Command, Event, State, Timer, Unsent};
 use crate::keys::{KeyRing, Public};
 use crate::ledger::Ledger;
-use crate::outbox::{Bodies, Draft, Outbox};
+use crate::outbox::{Attributes, Bodies, Draft, Outbox};
 use crate::paging::StartupState;
 use crate::paths::{Constraints, Path};
 use crate::reassembly::Reassembly;
@@ -372,7 +373,8 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) {
         let dedup_id = self.deduplication_id(to, &draft);
-        if let Some(&Draft { id, state, .. }) = dedup_id.and_then(|id| self.outbox.by_id(to, id)) {
+        if let Some(earlier) = dedup_id.and_then(|id| self.outbox.by_id(to, id)) {
+            let (id, state) = (earlier.id, earlier.state);
             return cx.emit(Event::Queued { tag, to, id, state });
         }
         if let Some(length) = headers.oversize() {
@@ -398,19 +400,21 @@ impl Mail {
         self.add_draft(
             Draft {
                 id,
-                to,
-                kind: Kind::Own,
-                topic: draft.topic,
                 body: draft.body.into(),
                 until,
-                is_private: draft.is_private,
-                state,
-                relayed_for: None,
-                headers,
                 position,
-                is_remembered: dedup_id.is_some(),
-                alias,
                 finish_order: 0,
+                attributes: Arc::new(Attributes {
+                    to,
+                    kind: Kind::Own,
+                    topic: draft.topic,
+                    is_private: draft.is_private,
+                    state,
+                    relayed_for: None,
+                    headers,
+                    is_remembered: dedup_id.is_some(),
+                    alias,
+                }),
             },
             cx,
         );

@@ -17,15 +17,20 @@
 //! Besides the application's messages (`Kind::Own`), it has requests that a friend store an
 //! envelope (`Kind::Hold`), and envelopes that this peer stores for others (`Kind::Forward`).
 
+mod attributes;
 mod bodies;
 
+use core::ops::Deref;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use peerglass_core::Time;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
+pub(crate) use self::attributes::Attributes;
+use self::attributes::Interner;
 pub(crate) use self::bodies::Bodies;
 use crate::envelope::{Id, Kind, Refusal};
 use crate::flight::LARGE;
@@ -47,41 +52,31 @@ const BODY: u32 = 5;
 /// A message's lane and number, which is the order in which messages are sent.
 pub(crate) type QueueKey = (Lane, u64);
 
-/// See [`Draft::relayed_for`].
+/// See [`Attributes::relayed_for`].
 type Relayed = (Public, Option<Id>);
 
-/// An outgoing message.
+/// An outgoing message. It dereferences to its attributes.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Draft {
     pub(crate) id: Id,
-    pub(crate) to: Public,
-    pub(crate) kind: Kind,
-    pub(crate) topic: String,
     pub(crate) body: Body,
     pub(crate) until: Time,
-    pub(crate) is_private: bool,
-    pub(crate) state: State,
-    /// For `Kind::Hold`, the final recipient and the id of the inner message. For `Kind::Forward`,
-    /// the original sender.
-    pub(crate) relayed_for: Option<Relayed>,
-    pub(crate) headers: Headers,
     /// See [`crate::envelope::Order`]. Zero if the message has no position.
     pub(crate) position: u64,
-    /// Whether it is kept after its delivery, because its id may be looked up again.
-    pub(crate) is_remembered: bool,
-    /// The hash of its idempotency key, if that is not its id. It is found under both.
-    pub(crate) alias: Option<Id>,
     /// The message's rank in the order of finishing, or zero if it has none.
     pub(crate) finish_order: u64,
+    pub(crate) attributes: Arc<Attributes>,
 }
 
 /// The outgoing messages, by number.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Outbox {
-    drafts: BTreeMap<u64, Draft>,
-    /// The number of each message in `drafts`, by its id and receiver.
-    ids: BTreeMap<(Id, Public), u64>,
-    /// An index of the messages with a [`Draft::relayed_for`], by that value, receiver and number.
+    /// Boxed, because ascending keys leave the nodes of a B-tree half empty.
+    drafts: BTreeMap<u64, Box<Draft>>,
+    attributes: Interner,
+    /// The [`index_key`] of each id and alias, with the number of its message.
+    ids: BTreeSet<(u64, u64)>,
+    /// An index of the messages with [`Attributes::relayed_for`], by that value, receiver and number.
     relayed: BTreeSet<(Relayed, Public, u64)>,
     /// The next deadline of each message: its expiry or, once it is finished, its removal.
     deadlines: BTreeSet<(Time, u64)>,
@@ -122,17 +117,25 @@ impl Outbox {
     }
 
     pub(crate) fn get(&self, number: u64) -> Option<&Draft> {
-        self.drafts.get(&number)
+        self.drafts.get(&number).map(Box::as_ref)
     }
 
     pub(crate) fn find(&self, to: Public, id: Id) -> Option<u64> {
-        self.ids.get(&(id, to)).copied()
+        Some(self.with_id(id).find(|(_, draft)| draft.to == to)?.0)
     }
 
     /// Returns the message with this id, whatever its receiver.
     pub(crate) fn find_for_any_receiver(&self, id: Id) -> Option<&Draft> {
-        let mut later = self.ids.range((id, Public::from_bytes([0; 32]))..);
-        self.get(*later.next().filter(|(key, _)| key.0 == id)?.1)
+        Some(self.with_id(id).next()?.1)
+    }
+
+    /// Returns the messages with this id or alias, the latest first.
+    fn with_id(&self, id: Id) -> impl Iterator<Item = (u64, &Draft)> {
+        let key = index_key(id);
+        let candidates = self.ids.range((key, 0)..=(key, u64::MAX)).rev();
+        candidates
+            .filter_map(|&(_, number)| Some((number, self.get(number)?)))
+            .filter(move |(_, draft)| draft.ids().any(|it| it == id))
     }
 
     pub(crate) fn by_id(&self, to: Public, id: Id) -> Option<&Draft> {
@@ -195,7 +198,9 @@ impl Outbox {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (u64, &Draft)> {
-        self.drafts.iter().map(|(number, draft)| (*number, draft))
+        self.drafts
+            .iter()
+            .map(|(number, draft)| (*number, &**draft))
     }
 
     /// Returns the open messages.
@@ -217,9 +222,10 @@ impl Outbox {
         (number, row)
     }
 
-    fn put(&mut self, number: u64, draft: Draft) {
+    fn put(&mut self, number: u64, mut draft: Draft) {
+        self.attributes.intern(&mut draft.attributes);
         self.ids
-            .extend(draft.ids().map(|id| ((id, draft.to), number)));
+            .extend(draft.ids().map(|id| (index_key(id), number)));
         self.relayed.extend(
             draft
                 .relayed_for
@@ -231,7 +237,7 @@ impl Outbox {
         if !is_final {
             self.count(&draft, true);
         }
-        self.drafts.insert(number, draft);
+        self.drafts.insert(number, Box::new(draft));
     }
 
     /// Adds an open message to the counters, or subtracts it if `is_added` is false.
@@ -279,20 +285,29 @@ impl Outbox {
         if before == state || is_held || before.is_final() && !is_late {
             return None;
         }
-        draft.state = state;
+        self.attributes.release(&draft.attributes);
+        Arc::make_mut(&mut draft.attributes).state = state;
         if state.is_final() && !before.is_final() {
-            self.last_finished += 1;
-            draft.finish_order = self.last_finished;
-            let finished = draft.clone();
-            (draft.body, draft.headers.shared_body) = (Body::default(), None);
-            let draft = draft.clone();
-            self.count(&finished, false);
-            self.deadlines.remove(&(draft.until, number));
-            self.deadlines.insert((draft.until + RETENTION, number));
+            self.finish(number);
         }
+        (self.attributes).intern(&mut self.drafts.get_mut(&number)?.attributes);
         let is_kept = !matches!(state, State::Sent | State::Queued);
-        let row = || self.drafts.get(&number).map(Draft::save);
+        let row = || self.get(number).map(Draft::save);
         Some(if is_kept { row() } else { None })
+    }
+
+    /// Frees the room and the body of a message that has reached a final state.
+    fn finish(&mut self, number: u64) {
+        let Some(mut draft) = self.drafts.remove(&number) else {
+            return;
+        };
+        self.count(&draft, false);
+        self.last_finished += 1;
+        (draft.finish_order, draft.body) = (self.last_finished, Body::default());
+        Arc::make_mut(&mut draft.attributes).headers.shared_body = None;
+        self.deadlines.remove(&(draft.until, number));
+        self.deadlines.insert((draft.until + RETENTION, number));
+        self.drafts.insert(number, draft);
     }
 
     /// Changes the receiver of one of this peer's own messages, and returns the row to save.
@@ -300,12 +315,10 @@ impl Outbox {
     pub(crate) fn readdress(&mut self, number: u64, to: Public, position: u64) -> Option<Vec<u8>> {
         self.get(number)
             .filter(|draft| draft.kind == Kind::Own && self.find(to, draft.id).is_none())?;
-        let draft = Draft {
-            to,
-            position,
-            state: State::Queued,
-            ..self.forget(number)?
-        };
+        let mut draft = self.forget(number)?;
+        draft.position = position;
+        let attributes = Arc::make_mut(&mut draft.attributes);
+        (attributes.to, attributes.state) = (to, State::Queued);
         let row = draft.save();
         self.put(number, draft);
         Some(row)
@@ -344,9 +357,10 @@ impl Outbox {
 
     /// Removes a message and its index entries.
     pub(crate) fn forget(&mut self, number: u64) -> Option<Draft> {
-        let draft = self.drafts.remove(&number)?;
+        let draft = *self.drafts.remove(&number)?;
+        self.attributes.release(&draft.attributes);
         for id in draft.ids() {
-            self.ids.remove(&(id, draft.to));
+            self.ids.remove(&(index_key(id), number));
         }
         if let Some(relayed_for) = draft.relayed_for {
             self.relayed.remove(&(relayed_for, draft.to, number));
@@ -363,6 +377,19 @@ impl Outbox {
     pub(crate) fn hold_request(&self, friend: Public, draft: &Draft) -> Option<u64> {
         let mut requests = self.hold_requests(draft.to, draft.id);
         requests.find_map(|(holder, number)| (holder == friend).then_some(number))
+    }
+}
+
+/// Folds an id to half its size. A collision costs a comparison.
+fn index_key(id: Id) -> u64 {
+    (id.number() ^ (id.number() >> 64)) as u64
+}
+
+impl Deref for Draft {
+    type Target = Attributes;
+
+    fn deref(&self) -> &Attributes {
+        &self.attributes
     }
 }
 
@@ -489,19 +516,21 @@ impl Draft {
         headers.shared_body = shared;
         Ok(Self {
             id: id.ok_or(WireError::Invalid("no id"))?,
-            to: to.ok_or(WireError::Invalid("no receiver"))?,
-            kind,
-            topic: topic.to_owned(),
             body,
             until,
-            is_private,
-            state,
-            relayed_for: relayed_for.0.map(|recipient| (recipient, relayed_for.1)),
-            headers,
             position,
-            is_remembered,
-            alias,
             finish_order,
+            attributes: Arc::new(Attributes {
+                to: to.ok_or(WireError::Invalid("no receiver"))?,
+                kind,
+                topic: topic.to_owned(),
+                is_private,
+                state,
+                relayed_for: relayed_for.0.map(|recipient| (recipient, relayed_for.1)),
+                headers,
+                is_remembered,
+                alias,
+            }),
         })
     }
 }
@@ -514,19 +543,21 @@ mod tests {
     fn draft(id: u8, state: State) -> Draft {
         Draft {
             id: Id([id; 16]),
-            to: Public::from_bytes([id; 32]),
-            kind: Kind::Hold,
-            topic: "greeting".to_owned(),
             body: Bytes::from_static(b"hello").into(),
             until: Time::from_secs(60),
-            is_private: true,
-            state,
-            relayed_for: Some((Public::from_bytes([7; 32]), Some(Id([8; 16])))),
-            headers: Headers::new(Some("text/plain".to_owned()), Priority::Bulk),
             position: 7,
-            is_remembered: false,
-            alias: Some(Id([6; 16])),
             finish_order: 3,
+            attributes: Arc::new(Attributes {
+                to: Public::from_bytes([id; 32]),
+                kind: Kind::Hold,
+                topic: "greeting".to_owned(),
+                is_private: true,
+                state,
+                relayed_for: Some((Public::from_bytes([7; 32]), Some(Id([8; 16])))),
+                headers: Headers::new(Some("text/plain".to_owned()), Priority::Bulk),
+                is_remembered: false,
+                alias: Some(Id([6; 16])),
+            }),
         }
     }
 
@@ -538,6 +569,29 @@ mod tests {
             let draft = draft(1, state);
             assert_eq!(Draft::restore(&draft.save(), &BTreeMap::new()), Ok(draft));
         }
+    }
+
+    #[test]
+    fn messages_share_equal_attributes_until_the_last_is_forgotten() {
+        let mut outbox = Outbox::default();
+        // These ids have the same index key.
+        let ids = [1, 2, 3].map(|it| Id([it; 16]));
+        for id in ids {
+            outbox.add(Draft {
+                id,
+                ..draft(1, State::Queued)
+            });
+        }
+        outbox.set_message_state(0, State::Sent);
+        let to = Public::from_bytes([1; 32]);
+        assert_eq!(ids.map(|id| outbox.find(to, id)), [0, 1, 2].map(Some));
+        assert_eq!(outbox.find(Public::from_bytes([2; 32]), ids[0]), None);
+        let used = [0, 1, 2].map(|it| Arc::downgrade(&outbox.get(it).unwrap().attributes));
+        assert!(!used[0].ptr_eq(&used[1]) && used[1].ptr_eq(&used[2]));
+        for number in 0..3 {
+            outbox.forget(number);
+        }
+        assert_eq!(used.map(|it| it.strong_count()), [0; 3]);
     }
 
     #[test]

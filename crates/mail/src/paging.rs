@@ -69,9 +69,18 @@ pub(crate) type BodyLocation = (&'static str, u64, Option<u32>);
 
 /// The body of a saved message. Its clones are paged out with it.
 #[derive(Clone)]
-pub struct Body {
+pub struct Body(Storage);
+
+#[derive(Clone)]
+enum Storage {
+    /// A body under [`MIN_PAGED`] bytes, in one allocation that keeps no larger buffer alive.
+    Short(Arc<[u8]>),
+    Long(Arc<Pageable>),
+}
+
+struct Pageable {
     length: usize,
-    state: Arc<Mutex<State>>,
+    state: Mutex<State>,
 }
 
 enum State {
@@ -82,20 +91,26 @@ enum State {
 }
 
 impl Body {
-    pub(crate) const fn len(&self) -> usize {
-        self.length
+    pub(crate) fn len(&self) -> usize {
+        match &self.0 {
+            Storage::Short(bytes) => bytes.len(),
+            Storage::Long(body) => body.length,
+        }
     }
 
     /// Returns the bytes, unless their message was discarded or the disk has failed.
     #[must_use]
     pub fn load(&self) -> Option<Bytes> {
         // The lock keeps the row from being deleted meanwhile.
-        match &*self.lock() {
+        let Some(state) = self.lock() else {
+            return self.resident();
+        };
+        match &*state {
             State::Resident(bytes) => Some(bytes.clone()),
             State::Paged(rows, (label, number, field)) => {
                 rows.read(&(*label, *number).into(), &|row| {
                     let body = field.map_or(Some(row), |field| find(row, field));
-                    (body.filter(|it| it.len() == self.length)).map(Bytes::copy_from_slice)
+                    (body.filter(|it| it.len() == self.len())).map(Bytes::copy_from_slice)
                 })
             }
             State::Discarded => None,
@@ -105,7 +120,7 @@ impl Body {
     /// Returns whether its message has left the inbox while it was paged out.
     #[must_use]
     pub fn is_discarded(&self) -> bool {
-        matches!(*self.lock(), State::Discarded)
+        matches!(self.lock().as_deref(), Some(State::Discarded))
     }
 
     /// Loads a body for the protocol. After a read error the result is empty, and the driver stops
@@ -116,31 +131,39 @@ impl Body {
 
     /// Returns the bytes if that needs no disk.
     pub(crate) fn resident(&self) -> Option<Bytes> {
-        match &*self.lock() {
-            State::Resident(bytes) => Some(bytes.clone()),
+        match (&self.0, self.lock().as_deref()) {
+            (Storage::Short(bytes), _) => Some(Bytes::copy_from_slice(bytes)),
+            (_, Some(State::Resident(bytes))) => Some(bytes.clone()),
             _ => None,
         }
     }
 
     /// Returns whether paging it out would free memory.
     pub(crate) fn is_pageable(&self) -> bool {
-        self.length >= MIN_PAGED && self.resident().is_some()
+        matches!(self.lock().as_deref(), Some(State::Resident(_)))
     }
 
     pub(crate) fn page_out(&self, rows: &Arc<dyn Rows>, location: BodyLocation) {
-        *self.lock() = State::Paged(Arc::clone(rows), location);
+        if let Some(mut state) = self.lock() {
+            *state = State::Paged(Arc::clone(rows), location);
+        }
     }
 
     /// Tells the clones that the row is about to be replaced.
     pub(crate) fn discard(&self) {
-        let mut state = self.lock();
-        if matches!(*state, State::Paged(..)) {
+        if let Some(mut state) = self.lock()
+            && matches!(*state, State::Paged(..))
+        {
             *state = State::Discarded;
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Returns the state of a body that is long enough to be paged out.
+    fn lock(&self) -> Option<MutexGuard<'_, State>> {
+        let Storage::Long(body) = &self.0 else {
+            return None;
+        };
+        Some(body.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -156,16 +179,19 @@ fn find(row: &[u8], wanted: u32) -> Option<&[u8]> {
 
 impl From<Bytes> for Body {
     fn from(bytes: Bytes) -> Self {
-        Self {
-            length: bytes.len(),
-            state: Arc::new(State::Resident(bytes).into()),
-        }
+        Self(match bytes.len() {
+            0..MIN_PAGED => Storage::Short(bytes[..].into()),
+            length => {
+                let state = State::Resident(bytes).into();
+                Storage::Long(Arc::new(Pageable { length, state }))
+            }
+        })
     }
 }
 
 impl Default for Body {
     fn default() -> Self {
-        Bytes::new().into()
+        Self(Storage::Short(Arc::default()))
     }
 }
 
@@ -181,7 +207,7 @@ impl fmt::Debug for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.resident() {
             Some(bytes) => bytes.fmt(f),
-            None => write!(f, "{} bytes on disk", self.length),
+            None => write!(f, "{} bytes on disk", self.len()),
         }
     }
 }

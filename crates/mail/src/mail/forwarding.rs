@@ -9,6 +9,7 @@
 //! the receiver acknowledges it again.
 
 use core::time::Duration;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use peerglass_core::Cx;
@@ -21,7 +22,7 @@ use crate::flight::Content;
 use crate::headers::Priority;
 use crate::interface::State;
 use crate::keys::Public;
-use crate::outbox::Draft;
+use crate::outbox::{Attributes, Draft};
 use crate::paths::Constraints;
 use crate::seal::{is_sealed_for, sealed_len};
 
@@ -74,19 +75,21 @@ impl Mail {
         self.inbox.note_relayed(from, id, cx.now());
         let draft = Draft {
             id: forward,
-            to,
-            kind: Kind::Forward,
-            topic: String::new(),
             body: body.into(),
             until: self.date(cx) + left.min(config.longest_life),
-            is_private: false,
-            state: State::Queued,
-            relayed_for: Some((from, None)),
-            headers: priority.into(),
             position: 0,
-            is_remembered: true,
-            alias: None,
             finish_order: 0,
+            attributes: Arc::new(Attributes {
+                to,
+                kind: Kind::Forward,
+                topic: String::new(),
+                is_private: false,
+                state: State::Queued,
+                relayed_for: Some((from, None)),
+                headers: priority.into(),
+                is_remembered: true,
+                alias: None,
+            }),
         };
         self.add_draft(draft, cx);
         self.expedite_search(to, cx);

@@ -19,6 +19,7 @@
 //! friend's side.
 
 use core::time::Duration;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use peerglass_core::Cx;
@@ -29,7 +30,7 @@ use crate::envelope::{Id, Item, Kind, Refusal};
 use crate::flight::LARGE;
 use crate::interface::State;
 use crate::keys::Public;
-use crate::outbox::{Draft, QueueKey};
+use crate::outbox::{Attributes, Draft, QueueKey};
 
 /// The maximum number of pending hold requests per friend.
 const MAX_PENDING_HOLDS: usize = 20;
@@ -233,19 +234,21 @@ impl Mail {
         };
         let draft = Draft {
             id,
-            to: friend,
-            kind: Kind::Hold,
-            topic: String::new(),
             body: Bytes::from(sealed).into(),
             until: self.date(cx) + left,
-            is_private: false,
-            state: State::Queued,
-            relayed_for: Some(relayed_for),
-            headers: priority.unwrap_or_default().into(),
             position: 0,
-            is_remembered: relayed_for.1.is_some(),
-            alias: None,
             finish_order: 0,
+            attributes: Arc::new(Attributes {
+                to: friend,
+                kind: Kind::Hold,
+                topic: String::new(),
+                is_private: false,
+                state: State::Queued,
+                relayed_for: Some(relayed_for),
+                headers: priority.unwrap_or_default().into(),
+                is_remembered: relayed_for.1.is_some(),
+                alias: None,
+            }),
         };
         self.add_draft(draft, cx);
         self.send_pending(friend, cx);
