@@ -46,7 +46,7 @@ pub struct Headers {
     pub(crate) shared_body: Option<u64>,
     /// The body of a publication for its reader, which may be paged out. Never on the wire.
     pub body: Option<Body>,
-    /// Whether a message was sent on a topic that its receiver subscribes to. Never on the wire.
+    /// Whether an item was sent on a topic that its receiver subscribes to. Never on the wire.
     pub has_subscriber: bool,
 }
 

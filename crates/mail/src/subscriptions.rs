@@ -36,6 +36,7 @@
 //! | `waiting` | publications that wait for room |
 //! | `jobs`, `slots`, `report` | the two ends of a work queue, and their control item |
 //! | `drops`, `closing` | counting and logging what is dropped; `drain` and `close` |
+//! | `unmatched` | noticing publications that were meant for a handler |
 //! | `transient`, `batch` | publications that are not stored, and their control item |
 //! | `send_stream`, `streams` | the two ends of their streams |
 
@@ -61,6 +62,7 @@ mod subscribing;
 #[cfg(test)]
 mod tests;
 mod transient;
+mod unmatched;
 mod waiting;
 mod wire;
 
@@ -119,6 +121,7 @@ pub(crate) struct Subscriptions {
     has_published: bool,
     round_robin: publishing::RoundRobin,
     drops: DropCounts,
+    hints: unmatched::Hints,
     /// The calls that wait until nothing is left to deliver.
     draining: Vec<Tag>,
     /// The number of publications that have arrived for this peer's subscriptions.
@@ -329,6 +332,9 @@ impl<P: Host> Layer<'_, P> {
             }
             crate::Event::Letter(ref letter) => {
                 headers.has_subscriber = self.is_subscribed_to(&letter.topic);
+            }
+            crate::Event::Heard { ref topic, .. } | crate::Event::Asked { ref topic, .. } => {
+                headers.has_subscriber = self.is_subscribed_to(topic);
             }
             crate::Event::Progress { to, state, .. } => self.note_progress(to, state, cx),
             _ => {}

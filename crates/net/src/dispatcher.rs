@@ -21,6 +21,9 @@ use crate::payload::Payload;
 use crate::subscriptions::{Batches, Taken};
 use crate::topics::{Kind, Queues};
 
+/// The maximum length of [`Dispatcher::first_lines`].
+const MAX_FIRST_LINES: usize = 256;
+
 /// The outcome of a request. A failure comes with the request's id, if it got one.
 type Answered = Result<Answer, (Option<Id>, Unanswered)>;
 
@@ -120,6 +123,9 @@ pub(crate) struct Dispatcher {
     /// The batches that the endpoint has not sent yet.
     taken: BTreeMap<Tag, Taken>,
     on_log: LogHook,
+    /// The levels and lines that were logged before the first call, such as what had expired during
+    /// the downtime. No hook can be set that early, so it gets them later.
+    first_lines: Vec<(&'static str, String)>,
     key: Public,
     card: watch::Sender<Card>,
     /// The tag of the latest call. Waiting callers are kept by the tags of their calls.
@@ -172,6 +178,7 @@ impl Dispatcher {
             batches: Arc::clone(&batches),
             taken: BTreeMap::new(),
             on_log: |_, _| (),
+            first_lines: Vec::new(),
             calls: calls.downgrade(),
             queues: Arc::downgrade(&queues),
             key,
@@ -289,6 +296,9 @@ impl Dispatcher {
             }
             Call::OnLog(hook) => {
                 self.on_log = hook;
+                for (level, text) in self.first_lines.drain(..) {
+                    hook(level, &text);
+                }
                 return Action::Nothing;
             }
             Call::Stop => return Action::Stop,
@@ -300,6 +310,10 @@ impl Dispatcher {
     pub(crate) fn on_event(&mut self, event: endpoint::Event) {
         match event {
             endpoint::Event::Mail(event, headers) => self.on_mail_event(event, headers),
+            endpoint::Event::Reply(
+                _,
+                Reply::Subscriptions(subscriptions::Reply::Unmatched(from, topic)),
+            ) => self.check_unmatched(from, &topic),
             endpoint::Event::Reply(tag, mut reply) => {
                 if let Reply::Subscriptions(subscriptions::Reply::Message(letter, _)) = &mut reply {
                     // The subscriber loads the body from the headers; until then it can be paged
@@ -316,13 +330,31 @@ impl Dispatcher {
             }
             endpoint::Event::Warning(text) => {
                 tracing::warn!(target: TARGET, peer = %self.key.short(), "{text}");
-                (self.on_log)("warning", &text);
+                self.call_hook("warning", text);
             }
             endpoint::Event::Notice(text) => {
                 tracing::info!(target: TARGET, peer = %self.key.short(), "{text}");
-                (self.on_log)("info", &text);
+                self.call_hook("info", text);
             }
             _ => {}
+        }
+    }
+
+    fn call_hook(&mut self, level: &'static str, text: String) {
+        (self.on_log)(level, &text);
+        if self.last_tag == 0 && self.first_lines.len() < MAX_FIRST_LINES {
+            self.first_lines.push((level, text));
+        }
+    }
+
+    /// Warns if the application has a handler for a publication that has reached no subscriber.
+    fn check_unmatched(&mut self, from: Public, topic: &str) {
+        if (self.queues.upgrade()).is_some_and(|it| it.note_unmatched(topic)) {
+            self.on_event(endpoint::Event::Warning(format!(
+                "a publication of {} to {topic:?} has reached no subscriber, and this peer's \
+                 handler gets only what is sent: `subscribe` to the topic, or use `send`",
+                from.short()
+            )));
         }
     }
 
@@ -361,13 +393,13 @@ impl Dispatcher {
                 body,
             } => {
                 if let Some(calls) = self.calls.upgrade() {
-                    self.check_reader(Kind::Request, &topic, false);
+                    self.check_reader(Kind::Request, &topic, headers.has_subscriber);
                     let request = Question::new(calls, number, from, topic, body, headers);
                     self.enqueue(Incoming::Request(request));
                 }
             }
             Event::Heard { from, topic, body } => {
-                self.check_reader(Kind::Broadcast, &topic, false);
+                self.check_reader(Kind::Broadcast, &topic, headers.has_subscriber);
                 let broadcast = ReceivedBroadcast::new(from, topic, body, headers);
                 self.enqueue(Incoming::Broadcast(broadcast));
             }

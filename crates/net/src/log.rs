@@ -30,7 +30,11 @@ pub(crate) const fn is_recorded_command(command: &Command) -> bool {
 pub(crate) const fn is_recorded_event(event: &Event) -> bool {
     !matches!(
         event,
-        Event::Notice(_) | Event::Reply(_, endpoint::Reply::Subscriptions(Reply::MayBegin))
+        Event::Notice(_)
+            | Event::Reply(
+                _,
+                endpoint::Reply::Subscriptions(Reply::MayBegin | Reply::Unmatched(..))
+            )
     )
 }
 

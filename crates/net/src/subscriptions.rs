@@ -204,8 +204,8 @@ struct Reader {
 }
 
 impl Subscriber {
-    /// Waits for the next message. `None`: the subscription is closed, or the peer has stopped.
-    /// Cancelling the call loses no message.
+    /// Waits for the next message. `None`: the subscription is closed, or the peer has stopped and
+    /// all that had arrived is read. Cancelling the call loses no message.
     ///
     /// A durable subscription keeps the message until it is [accepted](Received::accept). For any
     /// other, this call accepts it, so it cannot be rejected.

@@ -3,6 +3,7 @@
 mod account;
 mod attempts;
 mod bottleneck;
+mod closing;
 mod delivery;
 mod drops;
 mod endings;
@@ -12,6 +13,7 @@ mod jobs;
 mod limits;
 mod links;
 mod matrix;
+mod misdirected;
 mod privacy;
 mod records;
 mod rejection;

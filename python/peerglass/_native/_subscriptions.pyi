@@ -9,7 +9,12 @@ _Options = tuple[float | None, str | None, str, bool, bool, bool, bool]
 class NetTopics:
     def __init__(self, peer: NetPeer) -> None: ...
     def subscribe(
-        self, pattern: str, queue: str | None, durable: str | None, prefetch: int | None
+        self,
+        pattern: str,
+        queue: str | None,
+        durable: str | None,
+        prefetch: int | None,
+        keep_rejected: bool,
     ) -> NetSubscriber: ...
     def unsubscribe(self, durable: str, done: Callable[..., object]) -> Call: ...
     def publish(

@@ -62,7 +62,8 @@ class Message(_Content, _Decodable):
         """Leaves the message in the inbox, to be delivered again after a backoff or a restart.
 
         Later messages overtake it. A job of a work queue frees its slot instead, and waits at its
-        publisher for any worker. Only the first call of `accept` or `reject` has an effect.
+        publisher for any worker, unless its subscription has `keep_rejected`. Only the first call
+        of `accept` or `reject` has an effect.
         """
         self._owner.check()
         _check_policy("redelivery", redelivery, Redelivery)

@@ -61,7 +61,8 @@ class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
 
         Contacts that are online first get up to two seconds to receive what was sent to them, or
         two round trips of the slowest transport, at most 30 seconds. Call `drain` first to wait for
-        everything. In a forked child, it does nothing.
+        everything. What is left behind is logged, as a warning if it has publications or jobs. Open
+        subscriptions can still be read to their end. In a forked child, it does nothing.
         """
         if self._owner.is_forked:
             return

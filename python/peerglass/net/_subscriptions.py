@@ -111,6 +111,7 @@ class _Subscriptions(_Base):
         queue: str | None = None,
         durable: str | None = None,
         prefetch: int | None = None,
+        keep_rejected: bool = False,
     ) -> Subscriber:
         """Subscribes to what this peer and its contacts publish on matching topics.
 
@@ -120,7 +121,9 @@ class _Subscriptions(_Base):
         `accept`. Only its messages can be rejected.
 
         With `prefetch`, a durable member of a group holds at most that many unaccepted messages,
-        and the others wait for whichever member is free. Delivery is then at least once.
+        and the others wait for whichever member is free. Delivery is then at least once. With
+        `keep_rejected`, a rejected job waits in its slot instead of at its publisher, so that
+        `prefetch=1` keeps the order.
 
         `await` and `async with` wait until the contacts that are online know of the subscription.
         They and `async for` raise `TopicError` if it is refused.
@@ -129,7 +132,9 @@ class _Subscriptions(_Base):
             raise TypeError('`durable` names the subscription: write durable="billing"')
         if prefetch is not None and (type(prefetch) is not int or not 0 <= prefetch < 2**32):
             raise TopicError(f"`prefetch` is {prefetch!r}: pass a number of jobs", "invalid")
-        native = _native.NetTopics(self._peer).subscribe(pattern, queue, durable, prefetch)
+        native = _native.NetTopics(self._peer).subscribe(
+            pattern, queue, durable, prefetch, keep_rejected
+        )
         if _FOREIGN_WILDCARD.search(pattern):
             why = f"{pattern!r}: `#` and `+` match only themselves; use `>` and `*` between dots"
             warnings.warn(why, stacklevel=2)

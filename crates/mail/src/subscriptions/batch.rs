@@ -29,7 +29,8 @@ pub(super) struct Position {
     pub(super) count: u64,
 }
 
-/// Publications on one topic. Without any it is a probe, or a subscriber's credit.
+/// Publications on one topic. Without any it is a probe, a subscriber's credit or, if it has a
+/// topic, a [hint](super::unmatched).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Batch {
     pub(super) topic: String,

@@ -1,11 +1,12 @@
-//! Publisher shutdown: draining the backlog, and counting what remains undelivered.
+//! Shutdown: draining the backlog, and reporting what remains undelivered or unread.
 
 use peerglass_core::Cx;
 
 use super::drops::DropReason;
 use super::transient::Trigger;
 use super::{Host, Layer, Reply, reply};
-use crate::interface::Tag;
+use crate::envelope::Kind;
+use crate::interface::{State, Tag};
 use crate::keys::Public;
 
 impl<P: Host> Layer<'_, P> {
@@ -57,6 +58,7 @@ impl<P: Host> Layer<'_, P> {
     /// Closes all subscriptions, and counts the publications that are only in memory. A durable
     /// publication that still waits for capacity is not counted: its caller gets an error.
     pub(crate) fn close(&mut self, cx: &mut Cx<'_, P>) {
+        let unread = self.detach_readers(cx);
         self.close_subscriptions(|_| true, cx);
         let queued = self.end_streams(cx);
         let state = &mut *self.state;
@@ -79,10 +81,53 @@ impl<P: Host> Layer<'_, P> {
             });
         }
         state.log_dropped(cx);
-        let messages = self.mail.outbox().own();
-        let jobs = state.jobs.len();
-        if messages + jobs > 0 {
+        self.log_backlog(cx);
+        let unaccepted = self.mail.unaccepted_copies().count();
+        if unread + unaccepted > 0 {
             cx.emit(P::notice(format!(
+                "closing with received publications: unread={unread} unaccepted={unaccepted}: the \
+                 unread ones are lost with their readers, and the unaccepted ones wait on disk"
+            )));
+        }
+    }
+
+    /// Leaves to the open readers what only they will have after this peer has stopped, and returns
+    /// the number of those publications. Bodies that are paged out cannot be read then.
+    fn detach_readers(&mut self, cx: &mut Cx<'_, P>) -> usize {
+        let mut unread = 0;
+        let readers = self.state.own.being_read().map(|it| (it.id, it.is_durable));
+        for (id, is_durable) in Vec::from_iter(readers) {
+            unread += self.state.incoming.detach(id);
+            if is_durable {
+                continue;
+            }
+            for (letter, _) in self.mail.received_copies(id, false) {
+                let body = self.mail.received_body(letter.number);
+                if body.is_some_and(|it| it.resident().is_some()) {
+                    self.remove_received(letter.number, cx);
+                    unread += 1;
+                }
+            }
+        }
+        unread
+    }
+
+    /// Logs what waits for the next start. Jobs and copies that no friend holds are a warning:
+    /// unlike a sent message, they have no handle that tells the application their state.
+    fn log_backlog(&self, cx: &mut Cx<'_, P>) {
+        let jobs = self.state.jobs.len();
+        let mut messages = 0;
+        let mut is_stranded = jobs > 0;
+        for (_, draft) in self.mail.outbox().waiting() {
+            if draft.kind == Kind::Own && !draft.headers.is_job() {
+                messages += 1;
+                is_stranded |= draft.headers.subscription.is_some()
+                    && !matches!(draft.state, State::Held { .. });
+            }
+        }
+        if messages + jobs > 0 {
+            let log = if is_stranded { P::warning } else { P::notice };
+            cx.emit(log(format!(
                 "closing with a backlog: messages={messages} jobs={jobs}: they wait on disk for \
                  the next start; call `drain` first to see them through"
             )));

@@ -23,6 +23,7 @@ pub struct Subscribe {
     pub(super) queue: Option<String>,
     pub(super) durable: Option<String>,
     pub(super) prefetch: Option<u32>,
+    pub(super) keeps_rejected: bool,
 }
 
 impl Subscribe {
@@ -34,6 +35,7 @@ impl Subscribe {
             queue: None,
             durable: None,
             prefetch: None,
+            keeps_rejected: false,
         }
     }
 
@@ -56,6 +58,14 @@ impl Subscribe {
     /// another.
     pub fn prefetch(mut self, jobs: u32) -> Self {
         self.prefetch = Some(jobs);
+        self
+    }
+
+    /// Lets a job that this [worker](Self::prefetch) rejects wait in its slot, instead of at its
+    /// publisher. With one slot, no other job overtakes it. It returns after its delay even if its
+    /// publisher is offline.
+    pub fn keep_rejected(mut self) -> Self {
+        self.keeps_rejected = true;
         self
     }
 }
@@ -87,8 +97,8 @@ pub struct Publish {
     pub transient: Vec<Bytes>,
 }
 
-/// Transient publications that have arrived together. It yields them in order, until their
-/// subscription closes.
+/// Transient publications that have arrived together. It yields them in order, until the
+/// application closes their subscription.
 #[derive(Clone, Debug)]
 pub struct Delivery {
     pub(super) from: Public,
@@ -237,6 +247,8 @@ pub enum Reply {
     Drained(BTreeMap<&'static str, u64>),
     /// Something is left.
     Undrained,
+    /// A publication of this publisher and topic has matched nothing. It answers no request.
+    Unmatched(Public, String),
 }
 
 impl Describe for Request {
@@ -278,6 +290,7 @@ impl Describe for Reply {
             Self::MayBegin => "may_begin",
             Self::Drained(_) => "drained",
             Self::Undrained => "undrained",
+            Self::Unmatched(..) => "unmatched",
         }
     }
 

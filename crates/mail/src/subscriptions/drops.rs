@@ -103,7 +103,7 @@ impl DropReason {
             Self::Refused => "a subscriber had no room, so the call failed",
             Self::Skipped => "a subscriber had no room, and `skip_full` left it out",
             Self::TooLong => "a subscriber's setting `longest` or `room` is too small",
-            Self::Unconfirmed => "the subscriber restarted or left before it had confirmed them",
+            Self::Unconfirmed => "their stream ended or restarted before they were confirmed",
             Self::Undeliverable => {
                 "a subscriber could not decrypt them, or a friend refused to hold them"
             }

@@ -34,6 +34,8 @@ pub(super) struct Entry {
     /// The tag of the request that opened the subscription, and whether `Reply::Subscribed` has
     /// been sent for it.
     pub(super) reader: Option<(Tag, bool)>,
+    /// See [`Subscribe::keep_rejected`]. Each reader chooses anew, so it is not saved.
+    pub(super) keeps_rejected: bool,
 }
 
 impl OwnSubscriptions {
@@ -80,6 +82,12 @@ impl OwnSubscriptions {
         workers.filter_map(|it| Some(it.reader?.0))
     }
 
+    /// Returns the subscriptions that the application is reading, except those of workers.
+    pub(super) fn being_read(&self) -> impl Iterator<Item = &Interest> {
+        let read = (self.entries.values()).filter(|it| matches!(it.reader, Some((_, true))));
+        read.map(|it| &it.interest).filter(|it| it.prefetch == 0)
+    }
+
     /// Opens a subscription for the reader `tag`.
     pub(super) fn open<P: Protocol>(
         &mut self,
@@ -88,7 +96,9 @@ impl OwnSubscriptions {
         cx: &mut Cx<'_, P>,
     ) -> Result<(), TopicError> {
         let prefetch = check_prefetch(&options)?;
+        let keeps_rejected = options.keeps_rejected;
         let mut entry = self.entry_for(options, cx.rng().bits())?;
+        entry.keeps_rejected = keeps_rejected;
         (entry.interest.prefetch, entry.interest.takes_transient) = (prefetch, true);
         entry.interest.reports_begun = prefetch > 0;
         entry.interest.reports_backlog = true;
@@ -166,7 +176,7 @@ impl OwnSubscriptions {
         Ok(Entry {
             interest,
             name: options.durable,
-            reader: None,
+            ..Entry::default()
         })
     }
 }
@@ -178,6 +188,9 @@ fn check_prefetch(options: &Subscribe) -> Result<u32, TopicError> {
         }
         Some(jobs) if !(1..=MAX_PREFETCH).contains(&jobs) => {
             format!("`prefetch` is {jobs}: pass 1 to {MAX_PREFETCH}")
+        }
+        None if options.keeps_rejected => {
+            "`keep_rejected` is for the workers of a queue: pass `prefetch` too".to_owned()
         }
         prefetch => return Ok(prefetch.unwrap_or_default()),
     };

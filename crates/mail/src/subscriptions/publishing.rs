@@ -214,6 +214,7 @@ impl<P: Host> Layer<'_, P> {
         } else {
             self.state
                 .note_dropped(DropReason::NoSubscriber, topic, count, cx);
+            self.hint_unmatched(publish, cx);
         }
     }
 

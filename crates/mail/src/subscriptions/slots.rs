@@ -152,11 +152,12 @@ impl<P: Host> Layer<'_, P> {
         headers: &Headers,
         cx: &mut Cx<'_, P>,
     ) -> bool {
+        let is_kept = (self.state.own.get(subscription)).is_some_and(|it| it.keeps_rejected);
         let job = Held {
             subscription,
             source: (letter.from, headers.is_private),
             id: letter.id,
-            is_returnable: headers.is_returnable,
+            is_returnable: headers.is_returnable && !is_kept,
             is_suspect: headers.deliveries >= Some(SUSPECT_LOSSES),
             was_rejected: false,
             is_read: false,
@@ -250,8 +251,8 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns a rejected message to its publisher, if it is a job. It waits there for `delay`,
-    /// without a slot. A publisher up to 0.1.3 cannot take a job back, so the job waits here
-    /// instead. Returns whether the job has left the inbox.
+    /// without a slot. It waits here instead if the worker keeps rejected jobs, or if the publisher
+    /// runs 0.1.3 or earlier. Returns whether the job has left the inbox.
     pub(crate) fn return_job(&mut self, number: u64, delay: Duration, cx: &mut Cx<'_, P>) -> bool {
         let Some(&job) = self.state.slots.held.get(&number) else {
             return false;

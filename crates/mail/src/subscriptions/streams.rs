@@ -82,6 +82,13 @@ impl Incoming {
     pub(super) fn unread(&self, subscription: u64) -> usize {
         self.backlogs.get(&subscription).map_or(0, Backlog::count)
     }
+
+    /// Leaves the unread publications of a subscription to its reader, so that closing does not
+    /// discard them. Returns their number.
+    pub(super) fn detach(&mut self, subscription: u64) -> usize {
+        let backlog = self.backlogs.get_mut(&subscription);
+        backlog.map_or(0, |it| core::mem::take(it).count())
+    }
 }
 
 impl<P: Host> Layer<'_, P> {
@@ -105,6 +112,9 @@ impl<P: Host> Layer<'_, P> {
         let layer = &mut *self.state;
         if batch.is_credit {
             return self.on_credit(member, &batch, cx);
+        }
+        if batch.bodies.is_empty() && !batch.topic.is_empty() {
+            return self.on_unmatched(from, batch.topic, cx);
         }
         let is_known = layer.incoming.streams.contains_key(&member);
         let is_recent = Some(batch.version) >= layer.incoming.floor;

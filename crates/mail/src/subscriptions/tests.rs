@@ -84,6 +84,30 @@ fn max_keys_bounds_the_keys_of_publications() {
 }
 
 #[test]
+fn a_stream_that_restarts_with_a_new_card_counts_what_was_not_confirmed() {
+    let mut host = Machine::new(0);
+    host.config.strangers = Strangers::Welcome;
+    let interest = Interest {
+        pattern: ">".to_owned(),
+        is_open: true,
+        takes_transient: true,
+        reports_backlog: true,
+        ..Interest::default()
+    };
+    subscribe_with(&mut host, 1, interest);
+    let mut publish = Publish::default();
+    (publish.draft.topic, publish.is_public) = ("t".to_owned(), true);
+    publish.transient = vec!["a".into(), "b".into()];
+    host.request(Request::Publish(publish.clone()).into());
+    let carrier = host.config.carriers[0].name.clone();
+    let address = "elsewhere".to_owned();
+    host.command(Command::Hints(vec![crate::Hint { carrier, address }]).into());
+    host.request(Request::Publish(publish).into());
+    let totals = host.endpoint.subscriptions.drops.totals();
+    assert_eq!(totals, [("unconfirmed", 2)].into());
+}
+
+#[test]
 fn a_body_is_stored_once_for_all_copies_until_the_last_is_over() {
     let mut host = publisher(dialling::Request::ForgetVisitors(DAY * 30));
     let second = subscribe(&mut host, 2, true);

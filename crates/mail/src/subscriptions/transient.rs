@@ -409,7 +409,7 @@ impl<P: Host> Layer<'_, P> {
     /// a restore from backup the stream restarts once this peer learns of its own later cards. So
     /// does a stream whose subscriber was upgraded, because its earlier credits have stated no
     /// counts.
-    fn open_stream(&mut self, target: &Target, cx: &Cx<'_, P>) {
+    fn open_stream(&mut self, target: &Target, cx: &mut Cx<'_, P>) {
         let peer = target.member.0;
         let edition = self.mail.identity.card(false).number;
         let outgoing = &mut self.state.outgoing;
@@ -420,13 +420,17 @@ impl<P: Host> Layer<'_, P> {
             false => outgoing.streams.range(of_peer(peer)).count().max(1),
         };
         let stream = outgoing.streams.entry(target.member).or_default();
+        let mut unconfirmed = 0;
         if stream.edition != edition || stream.has_reports != has_reports {
+            // Credits of the earlier epoch are ignored from now on.
+            unconfirmed = stream.unacked();
             let first = edition.saturating_mul(1 << 24);
             outgoing.epochs = outgoing.epochs.max(first).saturating_add(1);
             *stream = SendStream::new(edition, outgoing.epochs);
         }
         stream.has_reports = has_reports;
         stream.window = (self.mail.reader_window(peer, cx.config()) / shares).max(1) as u64;
+        (self.state).note_dropped(DropReason::Unconfirmed, "", unconfirmed, cx);
     }
 
     /// Returns false if there is no path.

@@ -167,7 +167,7 @@ impl Received {
     /// Leaves the message in the inbox, to be delivered again as `policy` says or after a restart,
     /// whichever is first. Later messages overtake it, and the sender is not notified. A job of a
     /// work queue returns to its publisher instead, where it waits for any worker, and this worker
-    /// can take another.
+    /// can take another, unless it [keeps them](crate::subscriptions::Subscribe::keep_rejected).
     ///
     /// It has no effect with [`Config::accepts_at_once`](crate::Config::accepts_at_once), nor in
     /// a [subscription](crate::subscriptions) that is not durable.

@@ -30,7 +30,7 @@ impl Net {
     /// Contacts that are online first get up to two seconds to receive what was sent to them, or
     /// two round trips of the slowest transport, at most 30 seconds. Cancelling the call, or
     /// dropping the last handle instead, stops the peer at once. Call [`Net::drain`] first to wait
-    /// for everything.
+    /// for everything. What is left behind is logged, as a warning if it has publications or jobs.
     pub async fn close(self) {
         let stop = StopOnDrop(&self);
         let linger = self.linger().await;

@@ -53,6 +53,8 @@ struct Queue {
     /// The number and total size of the items of each kind.
     load: BTreeMap<Kind, (usize, usize)>,
     subscriptions: usize,
+    /// Whether a publication on its topic has reached no subscriber.
+    has_missed_publication: bool,
     changed: Arc<Notify>,
 }
 
@@ -84,6 +86,14 @@ impl Queues {
         !state.reads_unrouted
             && !has_reader(kind)
             && (has_subscriber || kinds.into_iter().any(has_reader))
+    }
+
+    /// Notes that a publication has reached no subscriber. Returns whether its topic has a reader
+    /// for which that is the first time.
+    pub(crate) fn note_unmatched(&self, topic: &str) -> bool {
+        let mut state = self.lock();
+        let reader = state.routed.iter_mut().find(|it| it.0.topic == topic);
+        reader.is_some_and(|(_, it)| !std::mem::replace(&mut it.has_missed_publication, true))
     }
 
     /// Ends each stream once it has been read to the end.

@@ -19,7 +19,6 @@ fn each_matching_subscription_gets_a_copy_and_other_peers_no_frame() {
     let packets = scene.world.capture();
     assert_eq!(scene.publish("room.1.heat", "a"), 3);
     assert_eq!(scene.publish("room.2", "b"), 1);
-    assert_eq!(scene.publish("room", "c"), 0);
     assert_eq!(
         [&heat, &rooms, &own].map(|it| scene.read(it)),
         ["a", "ab", "a"]
@@ -31,6 +30,12 @@ fn each_matching_subscription_gets_a_copy_and_other_peers_no_frame() {
             .iter()
             .all(|packet| packet.to != "carol" || packet.kind == "HERE")
     );
+    // A topic that matches nothing costs one hint, in case it was meant for a handler.
+    assert_eq!(["c", "d"].map(|it| scene.publish("room", it)), [0, 0]);
+    assert_eq!([&heat, &rooms, &own].map(|it| scene.read(it)), [""; 3]);
+    let mut hints = packets.take();
+    hints.retain(|packet| packet.to == "carol" && packet.kind != "HERE");
+    assert_eq!(hints.len(), 1);
     scene.wait(600);
     assert!(
         packets.take().iter().all(|it| it.kind == "HERE"),

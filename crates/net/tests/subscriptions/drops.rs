@@ -1,10 +1,11 @@
 //! Counts of dropped publications, parsed from the log. Unlike metrics, they outlive the peer.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 
 use peerglass_net::Net;
 
 thread_local!(static DROPS: Cell<Drops> = Cell::default());
+thread_local!(static LINES: RefCell<Vec<String>> = RefCell::default());
 
 /// Numbers of dropped publications.
 #[derive(Clone, Copy, Debug, Default)]
@@ -38,6 +39,16 @@ pub(super) fn count_discards(net: &Net) {
             count(line);
         }
     });
+}
+
+/// Keeps the lines of a peer's log for [`take_lines`].
+pub(super) fn keep_lines(net: &Net) {
+    net.on_log(|level, line| LINES.with_borrow_mut(|it| it.push(format!("{level}: {line}"))));
+}
+
+/// Returns the lines of this thread since the last call, each after its level.
+pub(super) fn take_lines() -> String {
+    LINES.take().join("\n")
 }
 
 fn count(line: &str) {

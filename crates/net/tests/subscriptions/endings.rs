@@ -101,7 +101,7 @@ impl Case {
             scene.wait(if self.ending == Ending::Outage { 90 } else { 5 });
             self.publish(&mut scene, number..number + 1);
         }
-        if self.is_transient {
+        if self.is_transient || self.ending == Ending::ClosePeer {
             // A publication that is counted as dropped must not be readable.
             read.extend(read_up_to(usize::MAX, &mut scene, &reader));
         }
@@ -140,7 +140,13 @@ impl Case {
             _ => assert_eq!(drops.all, missing, "{context}"),
         }
         let is_lossless = !self.is_transient && self.is_durable() && !has_ended;
-        assert_eq!(missing == 0, is_lossless || self.keeps_jobs(), "{context}");
+        // A reader outlasts its peer, and so gets all that an ended subscription is owed.
+        let is_read_later = self.ending == Ending::ClosePeer && has_ended && self.has_other;
+        assert_eq!(
+            missing == 0,
+            is_lossless || is_read_later || self.keeps_jobs(),
+            "{context}"
+        );
     }
 
     fn is_durable(self) -> bool {

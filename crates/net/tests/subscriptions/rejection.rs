@@ -82,3 +82,37 @@ fn a_rejected_job_expires_with_the_worker_that_holds_it_or_a_default_life_later(
         assert_eq!(scene.drain(), [("expired", 1)]);
     }
 }
+
+#[test]
+fn a_worker_that_keeps_rejected_jobs_finishes_them_in_order() {
+    for (options, order) in [(worker(1), "bca"), (worker(1).keep_rejected(), "abc")] {
+        let mut scene = Scene::new(5);
+        let (_bob, jobs) = scene.subscriber("bob", options);
+        assert_eq!(["a", "b", "c"].map(|it| scene.publish("t", it)), [1; 3]);
+        scene
+            .run(jobs.next())
+            .unwrap()
+            .reject(&Redelivery::default());
+        assert_eq!(scene.read(&jobs), order);
+        assert_eq!(scene.drain(), []);
+    }
+}
+
+#[test]
+fn a_kept_job_returns_without_its_publisher_and_stays_first_when_its_worker_restarts() {
+    let mut scene = Scene::new(6);
+    let (_bob, jobs) = scene.subscriber("bob", worker(1).keep_rejected());
+    assert_eq!(["a", "b"].map(|it| scene.publish("t", it)), [1; 2]);
+    scene.wait(1);
+    scene.world.crash("publisher");
+    for rejections in 0..3 {
+        let job = scene.run(jobs.next()).unwrap();
+        assert_eq!((job.text(), job.rejections()), (Some("a"), rejections));
+        job.reject(&Redelivery::default());
+    }
+    scene.publisher = scene.world.open("publisher");
+    let (bob, jobs) = scene.subscriber("bob", worker(1).keep_rejected());
+    assert_eq!(scene.read(&jobs), "ab");
+    let refusal = scene.run(bob.subscribe(durable().keep_rejected()));
+    assert!(refusal.unwrap_err().to_string().contains("`keep_rejected`"));
+}

@@ -51,6 +51,7 @@ impl NetTopics {
         queue: Option<&str>,
         durable: Option<&str>,
         prefetch: Option<u32>,
+        keep_rejected: bool,
     ) -> NetSubscriber {
         let net = self.net.clone();
         let mut options = Subscribe::new(pattern);
@@ -62,6 +63,9 @@ impl NetTopics {
         }
         if let Some(jobs) = prefetch {
             options = options.prefetch(jobs);
+        }
+        if keep_rejected {
+            options = options.keep_rejected();
         }
         let opening = async move { net.subscribe(options).await.map(Arc::new) };
         let (opening, abort) = abortable(opening);

@@ -157,8 +157,13 @@ impl<P: Host> Layer<'_, P> {
         }
         for (peer, count) in unacked {
             let count = count.saturating_sub(self.mail.unsent_publications(peer, cx.now()));
-            self.state
-                .note_dropped(DropReason::Unconfirmed, "", count, cx);
+            (self.state).warn_dropped(DropReason::Unconfirmed, "", count, cx, || {
+                format!(
+                    "closing although the subscriber {} has not confirmed the last publications \
+                     with `durable=False`: only durable ones are sent again",
+                    peer.short()
+                )
+            });
         }
         let contacts = self.mail.contacts.select(|_| true).into_iter();
         contacts
