@@ -263,7 +263,7 @@ impl Account {
     }
 
     fn add_entry(&mut self, entry: Entry) -> u64 {
-        let (entry, changes) = self.history.add(entry, self.config.history);
+        let (entry, changes) = self.history.add(entry, None, self.config.history);
         self.save_entries(changes);
         let number = entry.number;
         let is_again = false;

@@ -49,6 +49,6 @@ impl Chat {
         }
         self.roster.save_person(who, true, cx);
         let entry = self.own_entry(&Message::new(Kind::Other), What::Deed, &summary, &[], cx);
-        self.add_entry(entry, cx);
+        self.add_entry(entry, None, cx);
     }
 }

@@ -4,6 +4,7 @@ use peerglass_core::{Cx, Operation, Peer, Protocol, Saved};
 
 use crate::files::Files;
 use crate::games::Games;
+use crate::held::Held;
 use crate::history::{Change, Entry, History};
 use crate::inbox::Inbox;
 use crate::interface::{Command, Config, Contact, Event, Timer};
@@ -26,6 +27,7 @@ pub struct Chat {
     pub(crate) games: Games,
     pub(crate) files: Files,
     pub(crate) inbox: Inbox,
+    pub(crate) held: Held,
 }
 
 impl Chat {
@@ -46,6 +48,7 @@ impl Chat {
             games: Games::restore(saved),
             files: Files::default(),
             inbox: Inbox::restore(saved),
+            held: Held::restore(saved),
         }
     }
 
@@ -93,8 +96,13 @@ impl Chat {
     }
 
     /// Appends an entry to the history, saves it and emits it. Returns its number.
-    pub(crate) fn add_entry(&mut self, entry: Entry, cx: &mut Cx<'_, Self>) -> u64 {
-        let (entry, changes) = self.history.add(entry, cx.config().history);
+    pub(crate) fn add_entry(
+        &mut self,
+        entry: Entry,
+        clock: Option<u64>,
+        cx: &mut Cx<'_, Self>,
+    ) -> u64 {
+        let (entry, changes) = self.history.add(entry, clock, cx.config().history);
         Self::save_entries(changes, cx);
         let number = entry.number;
         cx.emit(Event::Said {
@@ -160,6 +168,8 @@ impl Protocol for Chat {
                 self.roster.announce(Kind::Ping, cx);
                 self.roster.send_deferred_replies(cx);
                 self.retry_rejected_mail(cx);
+                self.repeat_held(cx);
+                self.held.expire(cx);
             }
             Timer::Silence => self.roster.on_idle_timer(cx),
             Timer::Late { attempt } => self.on_ack_timeout(attempt, cx),

@@ -5,17 +5,30 @@
 //! network. A second list (`MEMBER_KEYS`) has the keys of members that sign, so that they stay
 //! members at any address. Members without a direct path are relayed by the creator
 //! (`roster/relay.rs`).
+//!
+//! Only the messages of one sender arrive in order, so a message can cross a change of members:
+//!
+//! | a message arrives | remedy |
+//! |---|---|
+//! | before the invitation of its recipient or author | it is held (`groups/holding.rs`) |
+//! | after the removal of its author | the removal lists what the author wrote as a member |
+//! | before the message that it answers | the history is sorted (`history/order.rs`) |
+
+mod holding;
 
 use std::collections::BTreeSet;
 
-use peerglass_core::Cx;
+use peerglass_core::{Cx, Time};
 
 use crate::Chat;
-use crate::history::What;
+use crate::history::{CLOCK, Entry, What};
 use crate::message::{Kind, Message};
 use crate::people::{Sender, Who};
-use crate::roster::{Group, join};
+use crate::roster::{Group, WROTE, digest, join};
 use crate::user::split;
+
+/// The maximum number of a former member's messages that the removal lists.
+const MAX_LISTED: usize = 100;
 
 /// Returns whether `id` is a valid group id.
 fn is_id(id: &str) -> bool {
@@ -28,6 +41,13 @@ impl Chat {
     /// Returns the ids of the groups that this peer is in.
     pub fn group_ids(&self) -> impl Iterator<Item = &str> {
         self.roster.groups().keys().map(String::as_str)
+    }
+
+    /// Returns the creator of the group `id`, which tells it from other groups of that name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn group_creator(&self, id: &str) -> Option<&Who> {
+        Some(&self.roster.groups().get(id)?.creator)
     }
 
     /// Returns whether `who` is present, and reachable only through the creator of a group.
@@ -46,8 +66,16 @@ impl Chat {
             );
         }
         let known = self.roster.groups().get(id);
-        if known.is_some_and(|group| group.creator != self.roster.me()) {
-            return Self::refuse(format!("only the creator of {id} can add members"), cx);
+        if let Some(group) = known.filter(|group| group.creator != self.roster.me()) {
+            let creator = self.roster.label(&group.creator);
+            let remedy = match group.has(&group.creator) {
+                true => format!("ask {creator}"),
+                false => format!("{creator} has left, so create a group with another name"),
+            };
+            return Self::refuse(
+                format!("only the creator of {id} can add members: {remedy}"),
+                cx,
+            );
         }
         let before = known.map(|group| group.members.clone()).unwrap_or_default();
         if known.is_none() && self.roster.groups().len() >= cx.config().groups {
@@ -82,9 +110,9 @@ impl Chat {
         let added_set = added.iter().cloned().collect();
         let update = self.with_members(Message::new(Kind::GroupUpdate), id, "ADD", &added_set);
         let creator = self.roster.me();
-        self.roster.set_group(id, Group { creator, members }, cx);
+        self.roster.set_group(id, Group::new(creator, members), cx);
         self.enqueue(
-            with_trailer(create, cx),
+            self.with_trailer(create, cx),
             What::Deed,
             &format!("add {names}"),
             &added,
@@ -95,7 +123,13 @@ impl Chat {
         if !old.is_empty() {
             // Stored text, meaning "announce that they joined".
             let summary = format!("tell all that {names} came");
-            self.enqueue(with_trailer(update, cx), What::Deed, &summary, &old, cx);
+            self.enqueue(
+                self.with_trailer(update, cx),
+                What::Deed,
+                &summary,
+                &old,
+                cx,
+            );
         }
     }
 
@@ -131,7 +165,13 @@ impl Chat {
             group.members.remove(&gone);
             self.roster.set_group(id, group, cx);
         }
-        self.enqueue(with_trailer(update, cx), What::Deed, &summary, &all, cx);
+        self.enqueue(
+            self.with_trailer(update, cx),
+            What::Deed,
+            &summary,
+            &all,
+            cx,
+        );
     }
 
     /// Sends a message to a group.
@@ -143,13 +183,23 @@ impl Chat {
         if let Err(why) = Self::check_text(text, cx) {
             return Self::refuse(why, cx);
         }
+        if group.members.iter().all(|who| self.roster.is_blocked(who)) {
+            let why = format!("no one in {id} would read this: GROUP lists its members");
+            return Self::refuse(why, cx);
+        }
         let members: Vec<Who> = group.members.iter().cloned().collect();
         let draft = Message::new(Kind::GroupMessage)
             .with("FROM", "")
             .with("GROUP_ID", id)
             .with("CREATOR", &group.creator)
             .with("CONTENT", text);
-        self.submit(with_trailer(draft, cx), What::Group, text, &members, cx);
+        self.submit(
+            self.with_trailer(draft, cx),
+            What::Group,
+            text,
+            &members,
+            cx,
+        );
     }
 
     /// Returns every group with the names of its members.
@@ -182,14 +232,38 @@ impl Chat {
         if group.creator == self.roster.me() && !others.is_empty() {
             let update = self.removal(id, group, gone);
             let summary = format!("take out {}", self.roster.label(gone));
-            self.submit(with_trailer(update, cx), What::Deed, &summary, &others, cx);
+            self.submit(
+                self.with_trailer(update, cx),
+                What::Deed,
+                &summary,
+                &others,
+                cx,
+            );
         }
     }
 
     /// Builds the group update that removes the member `gone`.
     fn removal(&self, id: &str, group: &Group, gone: &Who) -> Message {
-        let update = Message::new(Kind::GroupUpdate).with("CREATOR", &group.creator);
+        let mut update = Message::new(Kind::GroupUpdate).with("CREATOR", &group.creator);
+        let is_theirs = |it: &&Entry| it.what == What::Group && it.from.as_ref() == Some(gone);
+        let wrote = self.history.of_group(id).filter(is_theirs).take(MAX_LISTED);
+        let digests = Vec::from_iter(wrote.map(|entry| digest(gone, &entry.id, &entry.text)));
+        if !digests.is_empty() {
+            update.lines.set(WROTE, digests.join(" "));
+        }
         self.with_members(update, id, "REMOVE", &BTreeSet::from([gone.clone()]))
+    }
+
+    /// Appends the lines that end every group message.
+    fn with_trailer(&self, message: Message, cx: &mut Cx<'_, Self>) -> Message {
+        let now_ms = cx.now().since(Time::ZERO).as_millis() as u64;
+        let id = message.get("GROUP_ID").unwrap_or_default();
+        let clock = self.history.next_clock(id, now_ms);
+        message
+            .with("TIMESTAMP", cx.now().as_secs())
+            .with("TOKEN", "")
+            .with("MESSAGE_ID", Self::random_id(cx))
+            .with(CLOCK, clock)
     }
 
     /// Adds the group id and a list of peers, as user ids and as keys, to a group message.
@@ -218,8 +292,8 @@ impl Chat {
 
 /// Incoming group messages.
 impl Chat {
-    /// Applies and acknowledges a group message, or declines it and returns the reason. "A group of
-    /// others" there is one of which this peer is not a member.
+    /// Applies and acknowledges a group message, holds it, or declines it and returns the reason.
+    /// "A group of others" there is one of which this peer is not a member.
     pub(crate) fn on_group(
         &mut self,
         sender: &Sender,
@@ -228,8 +302,7 @@ impl Chat {
     ) -> Result<(), &'static str> {
         let id = message.get("GROUP_ID").filter(|id| id.len() <= 128);
         let id = id.ok_or("it names no group")?.to_owned();
-        // Two creators may have chosen the same group id.
-        let creator = message.get("CREATOR").and_then(Who::parse);
+        let creator = creator_in(message);
         let known = self.roster.groups().get(&id).map(|group| &group.creator);
         let is_other_group = creator
             .as_ref()
@@ -239,6 +312,7 @@ impl Chat {
             _ if is_other_group => Err("it is for another group of this name"),
             Kind::GroupCreate => self.on_group_create(sender, message, &id, cx),
             Kind::GroupUpdate => self.on_group_update(sender, message, &id, cx),
+            _ if self.hold(sender, message, &id, cx) => return Ok(()),
             _ => self.on_group_message(sender, message, &id, cx),
         };
         match result {
@@ -247,6 +321,7 @@ impl Chat {
         }
         if result.is_ok() && message.kind != Kind::GroupMessage {
             self.roster.announce_through(&sender.who, Kind::Profile, cx);
+            self.release_held(&id, cx);
         }
         result
     }
@@ -277,8 +352,9 @@ impl Chat {
         }
         if self.inbox.is_new(sender, message, cx) {
             members.insert(sender.who.clone());
-            let creator = sender.who.clone();
-            self.roster.set_group(id, Group { creator, members }, cx);
+            let mut group = Group::new(sender.who.clone(), members);
+            group.added_at = message.lines.number(CLOCK).unwrap_or_default();
+            self.roster.set_group(id, group, cx);
             let name = message.get("GROUP_NAME").unwrap_or(id);
             let summary = format!("added you to the group {name}");
             self.add_entry_from(sender, message, What::Deed, summary, cx);
@@ -295,16 +371,29 @@ impl Chat {
     ) -> Result<(), &'static str> {
         let (added, _) = self.parse_members(message, "ADD");
         let (removed, has_me) = self.parse_members(message, "REMOVE");
-        let group = self.roster.groups().get(id).cloned();
-        // Recorded drop reason: this peer is not a member.
-        let mut group = group.ok_or("it is about a group of others")?;
         let leaves = removed.len() == 1 && removed.contains(&sender.who);
+        let Some(mut group) = self.roster.groups().get(id).cloned() else {
+            // If a departure has overtaken the invitation, the creator's report of it follows that.
+            // Recorded drop reason: this peer is not a member.
+            return leaves.then_some(()).ok_or("it is about a group of others");
+        };
         if group.creator != sender.who && !(leaves && added.is_empty() && !has_me) {
             return Err("it is from somebody who did not make the group");
         }
         if !self.inbox.is_new(sender, message, cx) {
             return Ok(());
         }
+        let clock = message.lines.number(CLOCK);
+        if group.creator == sender.who {
+            group.add_digests(&message.lines);
+            group.added_at = clock
+                .filter(|_| !added.is_empty())
+                .unwrap_or(group.added_at);
+        } else if clock.is_some_and(|clock| clock < group.added_at) {
+            // The member may have been added again since. If not, the creator reports the departure.
+            return Ok(());
+        }
+        let before = group.members.clone();
         let me = self.roster.me();
         group
             .members
@@ -313,8 +402,9 @@ impl Chat {
         if group.members.len() > cx.config().members {
             return Err("its group has too many members");
         }
-        if !has_me && self.roster.groups().get(id) == Some(&group) {
+        if !has_me && group.members == before {
             // A departure is reported twice: by the member and by the creator.
+            self.roster.set_group(id, group, cx);
             return Ok(());
         }
         if leaves {
@@ -342,19 +432,22 @@ impl Chat {
         id: &str,
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
+        if self.inbox.is_duplicate(sender, message) {
+            // It was shown, even if its author or this peer has left since.
+            return Ok(());
+        }
         let group = self.roster.groups().get(id);
         // Recorded drop reason: this peer is not a member.
         let group = group.ok_or("it is for a group of others")?;
-        if !group.has(&sender.who) {
+        if !group.admits(&sender.who, message) {
             return Err("it is from somebody who is not in the group");
         }
         let text = message
             .get("CONTENT")
             .ok_or("it has no CONTENT")?
             .to_owned();
-        if self.inbox.is_new(sender, message, cx) {
-            self.add_entry_from(sender, message, What::Group, text, cx);
-        }
+        self.inbox.remember(sender, message, cx);
+        self.add_entry_from(sender, message, What::Group, text, cx);
         Ok(())
     }
 
@@ -384,10 +477,7 @@ impl Chat {
     }
 }
 
-/// Appends the lines that end every group message.
-fn with_trailer(message: Message, cx: &mut Cx<'_, Chat>) -> Message {
-    message
-        .with("TIMESTAMP", cx.now().as_secs())
-        .with("TOKEN", "")
-        .with("MESSAGE_ID", Chat::random_id(cx))
+/// Returns the creator that a message names. Two creators may have chosen the same group id.
+fn creator_in(message: &Message) -> Option<Who> {
+    message.get("CREATOR").and_then(Who::parse)
 }

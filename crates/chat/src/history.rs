@@ -3,12 +3,16 @@
 //! An incoming message is stored before it is acknowledged, so "delivered" at the sender means that
 //! it is on this disk. An outgoing message is stored before it is sent.
 
+mod order;
+
 use std::collections::BTreeMap;
 
 use peerglass_core::Saved;
 
 use crate::lines::{Lines, Style};
 use crate::people::{People, Who};
+
+pub(crate) use order::CLOCK;
 
 /// The kind of a history entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,7 +112,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    fn save(&self) -> Vec<u8> {
+    fn save(&self, clock: Option<&u64>) -> Vec<u8> {
         let from = self.from.as_ref().map(Who::to_string).unwrap_or_default();
         let mut lines = Lines::new()
             .with("WHAT", self.what.word())
@@ -122,6 +126,9 @@ impl Entry {
         if let Some(group) = &self.group {
             lines.set("GROUP", group);
         }
+        if let Some(clock) = clock {
+            lines.set(CLOCK, clock);
+        }
         if !self.to.is_empty() {
             let to: Vec<String> = self
                 .to
@@ -133,8 +140,7 @@ impl Entry {
         lines.encode(Style::Spaced)
     }
 
-    fn restore(number: u64, value: &[u8]) -> Option<Self> {
-        let (lines, ..) = Lines::parse(value).ok()?;
+    fn restore(number: u64, lines: &Lines) -> Option<Self> {
         let text = |key| lines.get(key).unwrap_or_default().to_owned();
         let words: Vec<&str> = lines.get("TO").unwrap_or_default().split(' ').collect();
         let to = words.chunks_exact(2).filter_map(|pair| {
@@ -166,6 +172,8 @@ impl Entry {
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     entries: BTreeMap<u64, Entry>,
+    /// The logical timestamps of the entries of groups, by entry number.
+    clocks: BTreeMap<u64, u64>,
     /// The highest entry number that has been used.
     last: u64,
     /// The number of the last entry that was shown to the user.
@@ -182,27 +190,46 @@ impl History {
     pub(crate) const SHOWN: &'static str = "shown";
 
     pub(crate) fn restore(saved: &Saved) -> Self {
-        let row = saved.row(Self::ROW);
+        let mut entries = BTreeMap::new();
+        let mut clocks = BTreeMap::new();
+        for (number, value) in saved.row(Self::ROW) {
+            if let Ok((lines, ..)) = Lines::parse(value)
+                && let Some(entry) = Entry::restore(number, &lines)
+            {
+                entries.insert(number, entry);
+                clocks.extend(lines.number(CLOCK).map(|clock| (number, clock)));
+            }
+        }
         // Unreadable entries count too, so that their numbers are not reused.
         let last = saved.row(Self::ROW).map(|(number, _)| number).max();
         let shown = saved.get(Self::SHOWN).and_then(|it| it.try_into().ok());
         Self {
-            entries: row
-                .filter_map(|(number, value)| Some((number, Entry::restore(number, value)?)))
-                .collect(),
+            entries,
+            clocks,
             last: last.unwrap_or_default(),
             shown: shown.map_or(0, u64::from_be_bytes),
         }
     }
 
     /// Numbers and appends an entry. Returns it with the storage updates to apply.
-    pub(crate) fn add(&mut self, mut entry: Entry, limit: usize) -> (Entry, Vec<Change>) {
+    /// `clock` is the logical timestamp that the author of a group's entry gave it.
+    pub(crate) fn add(
+        &mut self,
+        mut entry: Entry,
+        clock: Option<u64>,
+        limit: usize,
+    ) -> (Entry, Vec<Change>) {
         self.last += 1;
         entry.number = self.last;
-        let mut changes = vec![(self.last, Some(entry.save()))];
+        if let Some(group) = &entry.group {
+            let clock = clock.unwrap_or_else(|| self.estimate_clock(group, &entry));
+            self.clocks.insert(self.last, clock);
+        }
+        let mut changes = vec![(self.last, Some(entry.save(self.clocks.get(&self.last))))];
         self.entries.insert(self.last, entry.clone());
         while self.entries.len() > limit.max(1) {
             if let Some((number, _)) = self.entries.pop_first() {
+                self.clocks.remove(&number);
                 changes.push((number, None));
             }
         }
@@ -221,7 +248,7 @@ impl History {
             return None;
         }
         *before = to;
-        Some((number, Some(entry.save())))
+        Some((number, Some(entry.save(self.clocks.get(&number)))))
     }
 
     /// Replaces the recipient `old` of an entry with `new`, in the waiting state.
@@ -229,7 +256,7 @@ impl History {
         let entry = self.entries.get_mut(&number)?;
         entry.to.remove(old)?;
         entry.to.insert(new.clone(), Delivery::Waiting);
-        Some((number, Some(entry.save())))
+        Some((number, Some(entry.save(self.clocks.get(&number)))))
     }
 
     /// Returns all entries, newest first.
@@ -260,7 +287,10 @@ impl History {
             let has = |word: &String| entry.text.to_lowercase().contains(word);
             word.as_ref().is_none_or(has)
         };
-        let found = self.latest().filter(is_with).filter(has_word);
+        let found = self
+            .latest_in_causal_order()
+            .filter(is_with)
+            .filter(has_word);
         let mut found: Vec<Entry> = found.take(limit).cloned().collect();
         found.reverse();
         found

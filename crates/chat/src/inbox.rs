@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, VecDeque};
 use peerglass_core::{Cx, Key, Peer, Saved, Time};
 
 use crate::Chat;
-use crate::history::{Entry, What};
+use crate::history::{CLOCK, Entry, What};
 use crate::keys::{Public, Verification};
 use crate::message::{Kind, Message};
 use crate::outbox::REFUSED;
@@ -284,7 +284,7 @@ impl Chat {
             is_sealed: message.get("ENC").is_some(),
             to: Default::default(),
         };
-        self.add_entry(entry, cx)
+        self.add_entry(entry, message.lines.number(CLOCK), cx)
     }
 
     /// Acknowledges a message. The acknowledgement is sent once the handler's writes are on disk.
@@ -306,7 +306,13 @@ impl Chat {
     }
 
     /// Sends an ACK with `status` on the path by which `message` arrived, if the message has an id.
-    fn answer(&mut self, sender: &Sender, message: &Message, status: &str, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn answer(
+        &mut self,
+        sender: &Sender,
+        message: &Message,
+        status: &str,
+        cx: &mut Cx<'_, Self>,
+    ) {
         match message.get("MESSAGE_ID") {
             Some(id) if sender.is_by_mail => self.mail_ack(&sender.who, id, status, cx),
             Some(id) => self.roster.reply(sender, Message::ack(id, status), cx),
@@ -399,7 +405,7 @@ impl Inbox {
 }
 
 /// Returns the key for duplicate detection. A message without an id is hashed in full.
-fn hash(sender: &Sender, message: &Message) -> u64 {
+pub(crate) fn hash(sender: &Sender, message: &Message) -> u64 {
     let id = match message.get("MESSAGE_ID") {
         Some(id) => id.as_bytes().to_vec(),
         None => message.encode(),

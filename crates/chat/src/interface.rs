@@ -51,7 +51,8 @@ pub struct Config {
     /// The maximum number of history entries.
     pub history: usize,
     /// The maximum number of messages awaiting delivery. A command that sends two, such as the
-    /// last move of a game, may exceed it by one.
+    /// last move of a game, may exceed it by one. It also bounds the incoming messages that wait
+    /// for an invitation to their group.
     pub outbox: usize,
     /// The maximum number of message ids kept for duplicate detection.
     pub seen: usize,
@@ -342,7 +343,7 @@ pub enum Event {
     Arrived(Arrived),
     /// A game has changed.
     Game(View),
-    /// The results of a history search, oldest first.
+    /// The results of a history search, oldest first. A group's entries are in causal order.
     History(Vec<Entry>),
     /// A warning for the user, such as a contact's changed key.
     Warning(String),

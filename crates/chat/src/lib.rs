@@ -49,6 +49,7 @@
 //! | `legacy` | discovery in an older dialect |
 //! | `inbox`, `outbox` | incoming messages; outgoing messages until they are acknowledged |
 //! | `posts`, `groups`, `files`, `games`, [`board`] | features beyond direct messages |
+//! | `held` | group messages that wait for an invitation |
 //! | `remote` | contacts outside the LAN, whose messages go through a mail service |
 //! | [`history`] | the message history on disk |
 //! | `account` | contacts and history of a chat that runs on another protocol |
@@ -63,6 +64,7 @@ mod chat;
 mod files;
 mod games;
 mod groups;
+mod held;
 pub mod history;
 pub mod hosts;
 mod inbox;

@@ -20,6 +20,8 @@
 //!
 //! Messages for a remote contact who does not answer on the LAN go by mail instead (`remote.rs`).
 
+mod held;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,16 +29,18 @@ use peerglass_core::{Cx, Peer, Saved, Time, backoff};
 
 use crate::Chat;
 use crate::files::Progress;
-use crate::history::{Delivery, Entry, What};
+use crate::history::{CLOCK, Delivery, Entry, What};
 use crate::interface::{Config, Event, Timer};
 use crate::lines::Style;
 use crate::message::{Kind, Message};
 use crate::people::{Person, Who};
-use crate::roster::{Acknowledges, endpoints};
+use crate::roster::{Acknowledges, WROTE, endpoints};
 use crate::user::{Scope, Token, split};
 
 /// The `STATUS` of an acknowledgement that rejects a message.
 pub(crate) const REFUSED: &str = "REFUSED";
+/// The `STATUS` of an acknowledgement of a message that is stored, but cannot be shown yet.
+pub(crate) const HELD: &str = "HELD";
 /// The maximum interval between retransmissions to a peer that is present.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
 
@@ -72,6 +76,8 @@ struct Outgoing {
     draft: Message,
     /// The recipients for which delivery is pending.
     open: BTreeSet<Who>,
+    /// The recipients that have answered [`HELD`] since this peer started.
+    held_by: BTreeSet<Who>,
     /// The expiry time.
     until: Time,
 }
@@ -103,6 +109,7 @@ impl Outgoing {
         Some(Self {
             draft,
             open: open.split(' ').filter_map(Who::parse).collect(),
+            held_by: BTreeSet::new(),
             until: Time::ZERO + Duration::from_secs(until),
         })
     }
@@ -136,9 +143,10 @@ impl Outbox {
         moved
     }
 
-    /// Returns the number of the oldest message that is pending for `who`.
+    /// Returns the number of the oldest pending message that `who` does not hold.
     fn next(&self, who: &Who) -> Option<u64> {
-        self.waiting_for(who).next()
+        self.waiting_for(who)
+            .find(|number| !self.pending[number].held_by.contains(who))
     }
 
     /// Returns the numbers of the messages that are pending for `who`, in order.
@@ -254,10 +262,11 @@ impl Chat {
         let to = to.iter().filter(|who| !self.roster.is_blocked(who));
         let to: Vec<Who> = to.cloned().collect();
         let entry = self.own_entry(&draft, what, text, &to, cx);
-        let number = self.add_entry(entry, cx);
+        let number = self.add_entry(entry, draft.lines.number(CLOCK), cx);
         let outgoing = Outgoing {
             draft,
             open: to.iter().cloned().collect(),
+            held_by: BTreeSet::new(),
             until,
         };
         if !outgoing.open.is_empty() {
@@ -374,7 +383,11 @@ impl Chat {
         let acknowledges = Acknowledges::of(who, person, kind);
         let endpoints = endpoints(who, person, source, cx);
         let address = endpoints[(tries as usize - 1) % endpoints.len()];
-        let message = self.addressed(&outgoing.draft, person, address, cx);
+        let mut message = self.addressed(&outgoing.draft, person, address, cx);
+        if !who.is_ours() {
+            // Other programs have no use for this long line, and may have small receive buffers.
+            message.lines.take(WROTE);
+        }
         self.roster.send_to(who, address, message, cx);
         match acknowledges {
             Acknowledges::Always => {
@@ -499,6 +512,10 @@ impl Chat {
             Some((entry.number, who.clone()))
         });
         let (number, who) = found.ok_or("it acknowledges nothing that they were sent")?;
+        if who.is_ours() && message.get("STATUS") == Some(HELD) {
+            self.on_held(number, &who, cx);
+            return Ok(());
+        }
         let before = self
             .history
             .get(number)
@@ -544,7 +561,7 @@ impl Chat {
 
     /// Fails every message that waits for `who`.
     pub(crate) fn fail_pending_for(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
-        while let Some(number) = self.outbox.next(who) {
+        for number in Vec::from_iter(self.outbox.waiting_for(who)) {
             self.finish_delivery(number, who, Delivery::Failed, cx);
         }
     }

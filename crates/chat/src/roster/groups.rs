@@ -7,6 +7,7 @@ use peerglass_core::{Cx, Key, Saved};
 use super::Roster;
 use crate::Chat;
 use crate::lines::{Lines, Style};
+use crate::message::Message;
 use crate::people::Who;
 
 /// A group, as one of its members knows it.
@@ -16,6 +17,10 @@ pub(crate) struct Group {
     pub(crate) creator: Who,
     /// All members except this peer.
     pub(crate) members: BTreeSet<Who>,
+    /// The logical timestamp at which the creator last added members, if that is another peer.
+    pub(crate) added_at: u64,
+    /// The [digests](digest) of what former members wrote as members, by the creator's account.
+    wrote: Vec<String>,
 }
 
 /// All groups this peer is in, by id.
@@ -23,6 +28,18 @@ pub(crate) type Groups = BTreeMap<String, Group>;
 
 /// The name under which groups are saved.
 const ROW: &str = "group";
+/// The line in which a creator lists the recent messages of a member who leaves or is removed.
+pub(crate) const WROTE: &str = "WROTE";
+/// The maximum number of digests that a group keeps.
+const MAX_DIGESTS: usize = 512;
+/// The length of a digest, in hexadecimal digits.
+const DIGEST_LEN: usize = 16;
+
+/// Identifies a message together with its text, so that a former member cannot reuse its id.
+pub(crate) fn digest(author: &Who, id: &str, text: &str) -> String {
+    let hash = Key::of(format!("{author}\n{id}\n{text}").as_bytes()).high();
+    format!("{hash:0DIGEST_LEN$x}")
+}
 
 /// Returns the storage key of a group.
 fn storage_key(id: &str) -> u64 {
@@ -36,6 +53,36 @@ pub(crate) fn join(members: &BTreeSet<Who>) -> String {
 }
 
 impl Group {
+    pub(crate) fn new(creator: Who, members: BTreeSet<Who>) -> Self {
+        Self {
+            creator,
+            members,
+            added_at: 0,
+            wrote: Vec::new(),
+        }
+    }
+
+    /// Returns whether `author` is a member, or wrote `message` as a member.
+    pub(crate) fn admits(&self, author: &Who, message: &Message) -> bool {
+        let line = |key| message.get(key).unwrap_or_default();
+        self.has(author)
+            || self
+                .wrote
+                .contains(&digest(author, line("MESSAGE_ID"), line("CONTENT")))
+    }
+
+    /// Keeps the digests in the [`WROTE`] line, if there is one.
+    pub(crate) fn add_digests(&mut self, lines: &Lines) {
+        let digests = lines.get(WROTE).unwrap_or_default().split(' ');
+        self.wrote.extend(
+            digests
+                .filter(|it| it.len() == DIGEST_LEN)
+                .map(str::to_owned),
+        );
+        self.wrote
+            .drain(..self.wrote.len().saturating_sub(MAX_DIGESTS));
+    }
+
     pub(crate) fn has(&self, who: &Who) -> bool {
         self.members.contains(who)
     }
@@ -44,17 +91,18 @@ impl Group {
         let lines = Lines::new()
             .with("ID", id)
             .with("CREATOR", &self.creator)
-            .with("MEMBERS", join(&self.members));
+            .with("MEMBERS", join(&self.members))
+            .with("ADDED_AT", self.added_at)
+            .with(WROTE, self.wrote.join(" "));
         lines.encode(Style::Spaced)
     }
 
     fn restore(value: &[u8]) -> Option<(String, Self)> {
         let (lines, ..) = Lines::parse(value).ok()?;
         let members = lines.get("MEMBERS")?.split(' ').filter_map(Who::parse);
-        let group = Self {
-            creator: Who::parse(lines.get("CREATOR")?)?,
-            members: members.collect(),
-        };
+        let mut group = Self::new(Who::parse(lines.get("CREATOR")?)?, members.collect());
+        group.added_at = lines.number("ADDED_AT").unwrap_or_default();
+        group.add_digests(&lines);
         Some((lines.get("ID")?.to_owned(), group))
     }
 }

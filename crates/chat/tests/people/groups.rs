@@ -5,21 +5,21 @@ use peerglass_chat::{Command, Delivery, Event};
 use crate::secrets::{advised_trust, lose_key};
 use crate::world::{World, crash, dm, execute, restart, run, user, world};
 
-fn invite(names: &[&str]) -> Command {
+pub(crate) fn invite(names: &[&str]) -> Command {
     Command::Invite {
         group: "tea".into(),
         names: names.iter().map(|name| (*name).to_owned()).collect(),
     }
 }
 
-fn say(text: &str) -> Command {
+pub(crate) fn say(text: &str) -> Command {
     let group = "tea".into();
     let text = text.to_owned();
     Command::Group { group, text }
 }
 
 /// Returns the peers that were shown this text.
-fn receivers(sim: &World, text: &str) -> Vec<u32> {
+pub(crate) fn receivers(sim: &World, text: &str) -> Vec<u32> {
     let received = |who: &u32| {
         user(sim, *who)
             .received()

@@ -7,6 +7,7 @@
 
 mod blocking;
 mod clocks;
+mod conversations;
 mod delivery;
 mod dialects;
 mod files;
@@ -14,6 +15,7 @@ mod games;
 mod groups;
 mod interop;
 mod months;
+mod overtaking;
 mod posts;
 mod random_commands;
 mod regressions;
