@@ -60,6 +60,16 @@ fn scripts_find_people_and_talk_to_them() {
 }
 
 #[test]
+fn a_script_succeeds_only_if_everything_arrived_however_it_ends() {
+    support::in_a_namespace("chat/scripts.py", &["endings"]);
+}
+
+#[test]
+fn plain_text_goes_only_to_the_user_who_was_named() {
+    support::in_a_namespace("chat/scripts.py", &["recipients"]);
+}
+
+#[test]
 fn two_machines_on_a_cable_find_each_other() {
     case("machines");
 }

@@ -73,6 +73,24 @@ def bad_key(tmux: Tmux, bob: Person) -> None:
     bob.wait("said", text="again")
 
 
+def prompt(tmux: Tmux, bob: Person) -> None:
+    """The prompt names the recipient of the next line, and Ctrl-C discards only a draft."""
+    for line, shown in (
+        ("GROUP CREATE bob bob", "you add bob (group bob)"),
+        ("GROUP bob", "\ngroup bob>\n"),
+        ("DM bob", "\nbob>\n"),
+    ):
+        tmux("send-keys", line, "Enter")
+        tmux.expect(shown)
+    tmux("send-keys", "a draft", "C-c")
+    tmux.expect("a draft\nbob>\n")
+    tmux("send-keys", "DM nobody", "Enter")
+    tmux.expect("LIST shows who is\n>\n")
+    tmux("send-keys", "C-c")
+    bob.wait("gone", who="alice")
+    assert not bob.has("a draft")
+
+
 if __name__ == "__main__":
     if not shutil.which("tmux") or subprocess.run("ip link set lo up".split()).returncode:
         print("needs tmux and ip")
@@ -86,7 +104,7 @@ if __name__ == "__main__":
             chat = "./peerglass chat --name alice --data-dir alice"
             tmux("send-keys", f"NO_COLOR=1 {chat}", "Enter")
             bob.wait("here", who="alice")
-            for case in (resize, suspend, bad_key):
+            for case in (resize, suspend, bad_key, prompt):
                 case(tmux, bob)
         finally:
             tmux("kill-server")

@@ -125,8 +125,9 @@ def talk(home: Path) -> None:
     said = bob.wait("said", text="hi: are you there?")
     assert said["from"] == "alice" and said["signed"] and said["sealed"], said
     alice.wait("delivery", to="bob", state="delivered")
-    bob.type("yes, and alone")
-    alice.wait("said", text="yes, and alone")
+    bob.type("DM alice")
+    bob.type("yes")
+    alice.wait("said", text="yes")
     bob.quit()
     alice.wait("gone", who="bob")
     alice.quit()
@@ -205,7 +206,7 @@ def folders(home: Path) -> None:
         alice.wait("file", state="stored")
     assert not list(home.glob("*/chat/*/state.transfers/*")), "nothing is served any more"
     alice.type("my pin is 1234")
-    assert "to whom?" in alice.wait("refused")["why"], "bob has not written to her"
+    assert "to whom?" in alice.wait("refused")["why"], "no conversation is open"
     (home / "note").write_bytes(content)
     alice.type("SEND FILE note bob")
     alice.type(f"DECLINE {alice.wait('file', state='offered', name='note')['entry']}")
@@ -298,7 +299,7 @@ def terminal(home: Path) -> None:
         bob.wait("said", what="post", text="QUIT")
         alice.type("DM\r", after="> ")
         alice.type("b\t\r", after="to: ")
-        alice.type("\x1b[200~eggs\r\rLIST\x1b[201~\r", after="message: ")
+        alice.type("\x1b[200~eggs\r\rLIST\x1b[201~\r", after="to bob, message: ")
         assert [bob.wait("said", what="dm")["text"] for _ in range(2)] == ["eggs", "LIST"]
         alice.type("sen\t\t~/my n\tb\t\r", after="> ")
         bob.wait("file", state="offered", name="my notes.txt")

@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::lines::Oddity;
-use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Posts, Stage};
+use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Posts, Stage, Who};
 use peerglass_core::{Cx, Peer, Protocol, Saved, Time, Told};
 use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
@@ -288,11 +288,11 @@ impl Lan {
         let fits = path
             .metadata()
             .is_ok_and(|file| file.is_file() && file.len() <= self.host.config.file as u64);
-        let is_shared = match found {
+        let is_shared = match &found {
             Some((identity, _)) => {
                 let is_remote =
                     matches!(place, Some(ChatAddress::Remote(_) | ChatAddress::Legacy(_)));
-                identity.is_ours() && !(fits && (is_remote || self.chat().is_relayed(&identity)))
+                identity.is_ours() && !(fits && (is_remote || self.chat().is_relayed(identity)))
             }
             // For an unknown user, both methods end in the same refusal.
             None => !fits,
@@ -300,7 +300,12 @@ impl Lan {
         let Some(transfers) = self.transfers.as_mut().filter(|_| is_shared) else {
             return false;
         };
-        transfers.send(self.host.rng.bits(), path.to_owned(), to.to_owned());
+        // Reading can take minutes, after which the name may mean another user.
+        let to = match found {
+            Some((Who::Key(key), _)) => format!("#{}", key.fingerprint()),
+            _ => to.to_owned(),
+        };
+        transfers.send(self.host.rng.bits(), path.to_owned(), to);
         true
     }
 
@@ -329,7 +334,14 @@ impl Lan {
     /// acknowledged at any moment.
     #[must_use]
     pub fn is_busy(&self) -> bool {
-        !self.notices.is_empty() || self.is_reading() || self.chat().is_busy(&self.host.config)
+        self.has_notices() || self.is_reading() || self.chat().is_busy(&self.host.config)
+    }
+
+    /// Returns whether [`Lan::next`] has a notice without waiting for the network.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_notices(&self) -> bool {
+        !self.notices.is_empty()
     }
 
     /// Runs the protocol until there is a notice, and returns it. This is cancel safe.

@@ -204,6 +204,20 @@ impl MeshChat {
         self.account.find(name).is_ok()
     }
 
+    /// Returns the key of the one known peer that `name` means.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn find(&self, name: &str) -> Option<Public> {
+        self.account.find(name).ok()
+    }
+
+    /// Returns whether [`MeshChat::next`] has an event without waiting for the radio.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_notices(&self) -> bool {
+        self.account.has_events()
+    }
+
     /// Returns the details of a contact from one of this chat's events.
     #[must_use]
     pub fn details(&self, contact: &Contact) -> Details {

@@ -26,6 +26,8 @@ struct Names {
     is_answer: bool,
     /// The prompt that the editor is drawing.
     prompt: String,
+    /// Whether the line that is being typed has any text.
+    has_draft: bool,
 }
 
 impl Completion {
@@ -41,6 +43,11 @@ impl Completion {
     /// Sets whether the next line answers a question.
     pub(super) fn expect_answer(&self, is_answer: bool) {
         self.names().is_answer = is_answer;
+    }
+
+    /// Returns whether the last line had any text when the editor returned.
+    pub(super) fn had_draft(&self) -> bool {
+        self.names().has_draft
     }
 
     fn names(&self) -> MutexGuard<'_, Names> {
@@ -126,8 +133,14 @@ impl Completer for Completion {
     }
 }
 
+/// The editor asks for a hint after every edit, and does not return a line that Ctrl-C ends.
 impl Hinter for Completion {
     type Hint = String;
+
+    fn hint(&self, line: &str, _: usize, _: &Context<'_>) -> Option<String> {
+        self.names().has_draft = !line.is_empty();
+        None
+    }
 }
 
 /// The only hook into the editor's drawing. The editor asks for the prompt first, then the line.

@@ -1,5 +1,7 @@
 //! The chat's main loop: executes the user's input and shows events.
 
+mod addressee;
+mod ending;
 mod remote;
 
 use std::collections::BTreeSet;
@@ -13,9 +15,11 @@ use std::time::Duration;
 
 use peerglass_chat::{Command, Config, Event, Picture, What};
 use peerglass_core::redact;
-use peerglass_net::chat::{Lan, Notice};
+use peerglass_net::chat::Notice;
 use tokio::time::{Instant, sleep_until};
 
+use self::addressee::Addressee;
+use self::ending::{Ending, Unfinished};
 use super::deliveries::{self, Deliveries};
 use super::messenger::{Messenger, Report};
 use super::question::Question;
@@ -25,11 +29,7 @@ use super::status::Status;
 use super::transports::Transports;
 use super::typed::{self, ParsedLine, Target};
 use super::{DISCOVERY_TIME, MESH_DISCOVERY_TIME, paste, show};
-use crate::failure::{Code, Failure};
-use crate::output::count;
-
-/// The time that pending messages get to be delivered after the input has ended.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+use crate::failure::{Failure, While};
 
 pub(super) struct Conversation {
     messenger: Messenger,
@@ -40,18 +40,15 @@ pub(super) struct Conversation {
     /// Whether the user waits for the invitation.
     awaits_invitation: bool,
     /// The recipient of plain text.
-    target: Option<Target>,
-    /// The question that the next line answers.
-    question: Option<Question>,
+    open: Option<Addressee>,
+    /// The question that the next line answers, and the recipient if it asks for a direct message.
+    question: Option<(Question, Option<Addressee>)>,
     /// The users who are online.
     online: BTreeSet<String>,
-    /// The sender of the last direct message, if no other user was online at the time.
-    last_sender: Option<String>,
-    /// Whether a file was offered that its receiver has to download from this process.
-    has_shared: bool,
     deliveries: Deliveries,
-    /// The number of lines that were refused.
-    refused: u64,
+    unfinished: Unfinished,
+    /// Set once no more lines are read, with the time until which pending messages are awaited.
+    ending: Option<(Ending, Instant)>,
 }
 
 impl Conversation {
@@ -66,20 +63,28 @@ impl Conversation {
             transports,
             status: Status::default(),
             awaits_invitation: false,
-            target: None,
+            open: None,
             question: None,
             online: BTreeSet::new(),
-            last_sender: None,
-            has_shared: false,
             deliveries: Deliveries::default(),
-            refused: 0,
+            unfinished: Unfinished::default(),
+            ending: None,
         }
     }
 
-    /// Runs until the user quits or the input ends, then announces the departure.
-    pub(super) async fn run(mut self, mut keyboard: Keyboard) -> Result<(), Failure> {
-        self.update_completions();
-        let ended = self.event_loop(&mut keyboard).await;
+    /// Shows the start of the chat with `begin`, runs until the user quits or the input ends, and
+    /// then announces the departure.
+    pub(super) async fn run(
+        mut self,
+        mut keyboard: Keyboard,
+        begin: impl AsyncFnOnce(&mut Self) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let mut ended = begin(&mut self).await;
+        if ended.is_ok() {
+            self.update_completions();
+            ended = self.event_loop(&mut keyboard).await;
+        }
+        let ended = self.conclude(ended, &mut keyboard).await;
         keyboard.close();
         ended.and(self.messenger.close().await)
     }
@@ -92,7 +97,6 @@ impl Conversation {
             Messenger::Mesh(_) => MESH_DISCOVERY_TIME,
         };
         let mut start = Instant::now() + start;
-        let mut end = None;
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
         loop {
@@ -100,6 +104,7 @@ impl Conversation {
                 start = start.min(Instant::now() + DISCOVERY_TIME);
             }
             let prompt = self.prompt();
+            let end = self.ending.map(|(_, end)| end);
             let line = async {
                 match end {
                     None => {
@@ -123,17 +128,15 @@ impl Conversation {
             // been sent.
             let is_input_paused = self.messenger.holds_posts() && !stdin().is_terminal();
             tokio::select! {
-                report = self.messenger.next() => match report? {
-                    Report::Notice(notice) => self.show_notice(&notice)?,
-                    Report::Read { entry, by } => show::show_read(entry, &by, &mut self.screen)?,
-                },
+                report = self.messenger.next() => self.show_report(report?)?,
                 () = self.status.changed() => self.show_status()?,
                 line = line, if !is_input_paused => match line {
-                    Some(line) => if !self.execute_input(&line).await? {
-                        return Ok(());
-                    },
-                    None if end.is_some() => return self.report_unfinished(),
-                    None => end = Some(Instant::now() + DRAIN_TIMEOUT),
+                    Some(line) => {
+                        let line = line.while_doing(|| "read the input".to_owned())?;
+                        self.execute_input(&line).await?;
+                    }
+                    None if end.is_some() => return Ok(()),
+                    None => self.end(Ending::Input),
                 },
                 () = late => {
                     for text in self.deliveries.overdue(Instant::now().into_std()) {
@@ -142,65 +145,21 @@ impl Conversation {
                 }
                 _ = &mut interrupted => return Ok(()),
             }
-            if end.is_some()
-                && !self.messenger.is_busy()
-                && !self.is_serving()
-                && !self.awaits_invitation
-            {
-                return self.report_unfinished();
+            if self.ending.is_some() && !self.is_busy() {
+                return Ok(());
             }
         }
     }
 
-    /// Reports unfinished work after the input has ended. No user is watching, so the exit code has
-    /// to show it.
-    fn report_unfinished(&self) -> Result<(), Failure> {
-        let late = self.deliveries.undelivered();
-        let mut problems = Vec::new();
-        if self.refused > 0 {
-            problems.push(format!("{} refused", count(self.refused, "line")));
-        }
-        if self.question.is_some() {
-            problems.push("the input ended before the text of a message".to_owned());
-        }
-        if self.messenger.lan().is_some_and(Lan::is_reading) {
-            problems.push("a file is not offered, because it was still being read".to_owned());
-        }
-        if self.is_serving() {
-            problems.push(
-                "a file is not fetched yet: it is available only while this chat runs".to_owned(),
-            );
-        }
-        if self.awaits_invitation {
-            problems.push("the invitation is not ready: keep the input open for longer".to_owned());
-        }
-        if late > 0 {
-            problems.push(format!(
-                "{} not delivered yet: what is kept is sent when this chat runs again",
-                count(late, "message")
-            ));
-        }
-        match problems.is_empty() {
-            true => Ok(()),
-            false => Err(Failure::new(
-                Code::Failed,
-                "do all that was asked",
-                problems.join(", and "),
-            )),
-        }
+    /// Stops reading lines, and gives the pending messages time to arrive.
+    fn end(&mut self, ending: Ending) {
+        self.ending = Some((ending, Instant::now() + ending.timeout()));
     }
 
-    fn is_serving(&self) -> bool {
-        self.has_shared && self.messenger.lan().is_some_and(Lan::is_serving)
-    }
-
-    fn prompt(&self) -> String {
-        if let Some(question) = &self.question {
-            return question.prompt();
-        }
-        match &self.target {
-            Some(Target::Person(name) | Target::Group(name)) => format!("{name}> "),
-            None => "> ".to_owned(),
+    fn show_report(&mut self, report: Report) -> Result<(), Failure> {
+        match report {
+            Report::Notice(notice) => self.show_notice(&notice),
+            Report::Read { entry, by } => show::show_read(entry, &by, &mut self.screen),
         }
     }
 
@@ -214,12 +173,15 @@ impl Conversation {
         } else if !is_requested && !self.screen.output.json {
             return Ok(());
         }
-        self.show(notice)?;
+        // The notice counts for the exit code even if it cannot be shown.
+        let shown = self.show(notice);
+        if let Notice::Event(event) = notice {
+            self.unfinished.record(event, &self.messenger);
+        }
         if may_change_names(notice) {
             self.update_completions();
         }
         match notice {
-            Notice::Event(Event::Refused { .. }) => self.refused += 1,
             Notice::Event(Event::Here(contact)) => {
                 self.online.insert(contact.label.clone());
             }
@@ -227,15 +189,8 @@ impl Conversation {
                 self.online.remove(&contact.label);
             }
             Notice::Event(Event::Said { entry, .. }) if entry.from.is_some() => {
-                if entry.what == What::Dm {
-                    self.last_sender = self
-                        .online
-                        .first()
-                        .filter(|_| self.online.len() == 1)
-                        .cloned();
-                }
                 let number = entry.number;
-                self.submit(Command::Shown { number })?;
+                return shown.and_then(|()| self.submit(Command::Shown { number }));
             }
             Notice::Event(Event::Said { entry, .. }) => {
                 self.deliveries.begin(entry, Instant::now().into_std());
@@ -254,7 +209,7 @@ impl Conversation {
             }
             _ => {}
         }
-        Ok(())
+        shown
     }
 
     /// Tells the line editor which names Tab completes.
@@ -265,27 +220,25 @@ impl Conversation {
         }
     }
 
-    /// Executes one line, or several pasted lines. Returns `false` if the chat should end.
-    async fn execute_input(&mut self, input: &str) -> Result<bool, Failure> {
-        let all = match self.question.take() {
-            Some(question) => question.answer(input),
-            None => {
-                let typed = paste::read(input, self.target.is_some());
-                recipient::complete(typed, |name| self.messenger.identify(name))
-            }
-        };
+    /// Executes one line, or several pasted lines.
+    async fn execute_input(&mut self, input: &str) -> Result<(), Failure> {
+        let all = self.answer(input).unwrap_or_else(|| {
+            let typed = paste::read(input, self.open.is_some());
+            recipient::complete(typed, |name| self.messenger.identify(name))
+        });
         for typed in all {
-            if !self.execute(typed).await? {
-                return Ok(false);
+            if self.ending.is_none() {
+                self.execute(typed).await?;
             }
         }
+        self.close_if_stale();
         if let Some(completion) = &self.screen.completion {
             completion.expect_answer(self.question.is_some());
         }
-        Ok(true)
+        Ok(())
     }
 
-    async fn execute(&mut self, typed: ParsedLine) -> Result<bool, Failure> {
+    async fn execute(&mut self, typed: ParsedLine) -> Result<(), Failure> {
         let is_mesh = self.messenger.lan().is_none();
         match typed {
             ParsedLine::Submit(Command::Profile {
@@ -294,23 +247,15 @@ impl Conversation {
                 self.refuse("this name contains a secret, and other users would see it")?;
             }
             ParsedLine::Submit(command) => self.submit(command)?,
-            ParsedLine::Open(Target::Group(_)) if is_mesh => self.submit(Command::Groups)?,
-            ParsedLine::Open(target) => {
-                self.target = Some(target);
-                let prompt = self.prompt();
-                self.say(format_args!(
-                    "what you type now is for {}",
-                    prompt.trim_end_matches("> ")
-                ))?;
-            }
+            ParsedLine::Open(target) => self.open(target)?,
             ParsedLine::Close => {
-                self.target = None;
+                self.open = None;
                 self.say("the conversation is closed")?;
             }
             ParsedLine::Incomplete(question) => self.prompt_for(question)?,
             ParsedLine::Block(whom) => self.messenger.set_blocked(&whom, true)?,
             ParsedLine::Unblock(whom) => self.messenger.set_blocked(&whom, false)?,
-            ParsedLine::SendFile { path, to } => self.send_file(&path, to)?,
+            ParsedLine::SendFile(words) => self.send_file(&words)?,
             ParsedLine::Picture(path) => self.set_profile_picture(&path)?,
             ParsedLine::Me => self.submit(Command::Me)?,
             ParsedLine::Invite => self.invite().await?,
@@ -324,10 +269,11 @@ impl Conversation {
             ParsedLine::Help if is_mesh => self.say(typed::MESH_HELP)?,
             ParsedLine::Help => self.say(typed::HELP)?,
             ParsedLine::Usage(how) => self.refuse(how)?,
-            ParsedLine::Quit => return Ok(false),
+            ParsedLine::Quit if self.screen.has_prompt() => self.end(Ending::Quit),
+            ParsedLine::Quit => self.end(Ending::Input),
             ParsedLine::Nothing => {}
         }
-        Ok(true)
+        Ok(())
     }
 
     fn toggle_verbose(&mut self) -> Result<(), Failure> {
@@ -341,55 +287,23 @@ impl Conversation {
         }
     }
 
-    /// Asks for a missing part of a command.
-    fn prompt_for(&mut self, question: Question) -> Result<(), Failure> {
-        if let Question::Message { to } = &question
-            && !self.messenger.knows(to)
-        {
-            // The messenger reports the invalid name now, before the user types a text.
-            return self.submit(Target::Person(to.clone()).say(String::new()));
-        }
-        show::show_question(&question, &self.online, &mut self.screen)?;
-        self.question = Some(question);
-        Ok(())
-    }
-
-    /// Sends plain text to the open conversation or, if there is none, to the only user online,
-    /// provided that this user wrote first.
-    fn send_text(&mut self, text: &str) -> Result<(), Failure> {
-        // A secret must not go to an implicitly chosen recipient.
-        if let Some(why) = paste::secret_in(text).filter(|_| self.target.is_none()) {
-            return self.refuse(why);
-        }
-        if self.target.is_none()
-            && self.online.len() == 1
-            && let Some(only) = self
-                .last_sender
-                .take_if(|last_sender| self.online.contains(last_sender))
-        {
-            self.say(format_args!(
-                "what you type is for {only}, who is alone here"
-            ))?;
-            self.target = Some(Target::Person(only));
-        }
-        match self.target.clone() {
-            Some(target) => {
-                paste::lines(text).try_for_each(|line| self.submit(target.say(line.into())))
-            }
-            None => self.refuse("to whom? DM NAME opens a conversation, LIST shows who is here"),
-        }
-    }
-
-    fn send_file(&mut self, path: &Path, to: String) -> Result<(), Failure> {
+    fn send_file(&mut self, words: &str) -> Result<(), Failure> {
+        let open = self.target();
         let Messenger::Lan(lan) = &mut self.messenger else {
             return self.refuse("the mesh chat has no files: HELP lists what it has");
         };
         let is_person = |name: &str| lan.chat().find(name).is_some();
+        let (path, name) = recipient::of_file(words, Path::exists, is_person);
+        let path = path.as_path();
+        let to = match (name, open) {
+            (Some(name), _) => name.to_owned(),
+            (None, Ok(Target::Person(name))) => name,
+            (None, _) => return self.refuse("a file goes to one user: SEND FILE PATH NAME"),
+        };
         if let Some(line) = typed::reordered(path, &to, is_person) {
             return self.refuse(&format!("the path comes before the name: {line}"));
         }
         if lan.share(path, &to) {
-            self.has_shared = true;
             return Ok(());
         }
         if path.is_dir() {
@@ -441,7 +355,7 @@ impl Conversation {
     }
 
     fn refuse(&mut self, why: &str) -> Result<(), Failure> {
-        self.refused += 1;
+        self.unfinished.refused_lines += 1;
         let why = why.to_owned();
         self.show(&Notice::Event(Event::Refused { why }))
     }

@@ -60,6 +60,9 @@ fn line_of(entry: &Entry) -> String {
         (What::Group, Some(_)) => format!("{name}{unsigned} in {}: {text}", one_line(group)),
         (What::Group, None) => format!("you in {}: {text}", one_line(group)),
         (What::Deed, Some(_)) => format!("* {name}{unsigned} {text}"),
+        (What::Deed, None) if !group.is_empty() => {
+            format!("* you {text} (group {})", one_line(group))
+        }
         (What::Deed, None) => format!("* you {text}"),
     }
 }

@@ -1,8 +1,9 @@
 //! [`Messenger`]: the chat behind a conversation, on the LAN or on the Bluetooth mesh.
 
-use peerglass_chat::{Command, Contact, Details};
+use peerglass_chat::{Command, Contact, Details, Who};
 use peerglass_net::chat::{Lan, MeshChat, MeshNotice, Notice};
 
+use super::typed::Target;
 use crate::failure::{Failure, While};
 
 pub(super) enum Messenger {
@@ -86,20 +87,32 @@ impl Messenger {
         matches!(self, Self::Mesh(mesh) if mesh.holds_posts())
     }
 
-    /// Returns whether `name` means exactly one user.
-    pub(super) fn knows(&self, name: &str) -> bool {
+    /// Returns whether [`Messenger::next`] has a report without waiting for the network.
+    pub(super) fn has_reports(&self) -> bool {
         match self {
-            Self::Lan(lan) => lan.chat().find(name).is_some(),
-            Self::Mesh(mesh) => mesh.knows(name),
+            Self::Lan(lan) => lan.has_notices(),
+            Self::Mesh(mesh) => mesh.has_notices(),
         }
     }
 
-    /// Returns an identifier that all names of one user share, or `None` for an unknown name.
-    pub(super) fn identify(&self, name: &str) -> Option<String> {
+    /// Returns whether this is the mesh, and no one is in range.
+    pub(super) fn is_alone_on_mesh(&self) -> bool {
+        matches!(self, Self::Mesh(mesh) if !mesh.contacts().any(|it| it.is_here))
+    }
+
+    /// Returns the user whom `name` means, or `None` if the name is unknown or ambiguous.
+    pub(super) fn identify(&self, name: &str) -> Option<Who> {
         match self {
-            Self::Lan(lan) => lan.chat().find(name).map(|(who, _)| format!("{who:?}")),
-            // On the mesh, a user has only one name.
-            Self::Mesh(mesh) => mesh.knows(name).then(|| name.to_owned()),
+            Self::Lan(lan) => lan.chat().find(name).map(|(who, _)| who),
+            Self::Mesh(mesh) => mesh.find(name).map(Who::Key),
+        }
+    }
+
+    /// Returns the user whom `target` means now, or the creator of the group that it means.
+    pub(super) fn identify_target(&self, target: &Target) -> Option<Who> {
+        match target {
+            Target::Person(name) => self.identify(name),
+            Target::Group(id) => self.lan()?.chat().group_creator(id).cloned(),
         }
     }
 

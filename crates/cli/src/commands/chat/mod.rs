@@ -105,24 +105,27 @@ pub(crate) async fn run(args: &ChatArgs, output: Output) -> Result<(), Failure> 
         (lan, Some(transports), exposure)
     };
     let (screen, keyboard) = screen::open(output);
-    let mut conversation = Conversation::new(messenger, screen, transports);
-    conversation.say(format_args!(
-        "You are \"{name}\". HELP shows what you can do."
-    ))?;
-    if let Some(exposure) = exposure {
-        conversation.say(exposure)?;
-    }
-    if settings.is_covert() && !(args.no_lan || args.mesh || is_anonymous) {
-        conversation.warn(COVERT_ON_THE_LAN.to_owned())?;
-    }
-    conversation.resume_transports().await?;
-    if args.invite {
-        conversation.invite().await?;
-    }
-    for friend in &args.meet {
-        conversation.meet(friend).await?;
-    }
-    conversation.run(keyboard).await
+    let begin = async |conversation: &mut Conversation| {
+        conversation.say(format_args!(
+            "You are \"{name}\". HELP shows what you can do."
+        ))?;
+        if let Some(exposure) = exposure {
+            conversation.say(exposure)?;
+        }
+        if settings.is_covert() && !(args.no_lan || args.mesh || is_anonymous) {
+            conversation.warn(COVERT_ON_THE_LAN.to_owned())?;
+        }
+        conversation.resume_transports().await?;
+        if args.invite {
+            conversation.invite().await?;
+        }
+        for friend in &args.meet {
+            conversation.meet(friend).await?;
+        }
+        Ok(())
+    };
+    let conversation = Conversation::new(messenger, screen, transports);
+    conversation.run(keyboard, begin).await
 }
 
 fn start_lan(

@@ -1,6 +1,7 @@
 //! The prompts of `POST` and `DM` when they are typed without arguments.
 
 use peerglass_chat::Command;
+use peerglass_core::plain::one_line;
 
 use super::paste::lines;
 use super::typed::{ParsedLine, Target};
@@ -16,11 +17,10 @@ pub(super) enum Question {
 impl Question {
     pub(super) fn prompt(&self) -> String {
         match self {
-            Question::Recipient => "to: ",
-            Question::Message { .. } => "message: ",
-            Question::Post => "post: ",
+            Question::Recipient => "to: ".to_owned(),
+            Question::Message { to } => format!("to {}, message: ", one_line(to)),
+            Question::Post => "post: ".to_owned(),
         }
-        .to_owned()
     }
 
     /// Returns what to do for an answer. It is never read as a command, and an empty one cancels.

@@ -1,9 +1,11 @@
-//! The recipient of a `DM` whose display name has spaces.
+//! Where the recipient of `DM` or `SEND FILE` begins and ends, since a name may have spaces.
+
+use std::path::{Path, PathBuf};
 
 use peerglass_chat::Command;
 
 use super::question::Question;
-use super::typed::{ParsedLine, Target};
+use super::typed::{ParsedLine, Target, path_of};
 
 /// The maximum number of words in a display name that is matched.
 const MAX_WORDS: usize = 8;
@@ -12,9 +14,9 @@ const AMBIGUOUS: &str = "nothing was sent, because the first words name several 
 /// Extends the recipient of a direct message over the first words of its text, if together they
 /// name a user. If they can name different users, it prompts for the recipient instead. The items
 /// after the first are the remaining lines of a paste.
-pub(super) fn complete(
+pub(super) fn complete<Id: PartialEq>(
     mut all: Vec<ParsedLine>,
-    identify: impl Fn(&str) -> Option<String>,
+    identify: impl Fn(&str) -> Option<Id>,
 ) -> Vec<ParsedLine> {
     let Some(ParsedLine::Submit(Command::Dm { to, text })) = all.first() else {
         return all;
@@ -46,6 +48,28 @@ pub(super) fn complete(
         text => ParsedLine::Submit(with.say(text.to_owned())),
     };
     all
+}
+
+/// Splits the arguments of `SEND FILE` into a path and a name. There is no name only if all the
+/// words together are a path, so a mistyped name never selects the open conversation.
+pub(super) fn of_file(
+    words: &str,
+    exists: impl Fn(&Path) -> bool,
+    is_person: impl Fn(&str) -> bool,
+) -> (PathBuf, Option<&str>) {
+    let spaces = words.rmatch_indices(char::is_whitespace);
+    let mut splits = spaces.map(|(at, _)| (path_of(&words[..at]), words[at..].trim()));
+    let valid = splits
+        .clone()
+        .find(|(path, name)| is_person(name) && exists(path));
+    let whole = path_of(words);
+    // The last word is taken for the name, so that the refusal says which part is wrong.
+    let invalid = splits
+        .next()
+        .filter(|(_, name)| is_person(name) || !exists(&whole));
+    valid
+        .or(invalid)
+        .map_or((whole, None), |(path, name)| (path, Some(name)))
 }
 
 #[cfg(test)]
@@ -81,6 +105,19 @@ mod tests {
         );
         let opened = ParsedLine::Open(Target::Person("Mary Ann".to_owned()));
         assert_eq!(completed(vec![dm("Mary", "Ann")]), [opened]);
+    }
+
+    #[test]
+    fn a_file_has_no_named_recipient_only_if_all_words_are_its_path() {
+        let path = Path::new("my cat.jpg");
+        for name in [None, Some("bob"), Some("Mary Ann"), Some("mistyped")] {
+            let words = format!("my cat.jpg {}", name.unwrap_or_default());
+            let is_person = |it: &str| ["bob", "Ann", "Mary Ann"].contains(&it);
+            assert_eq!(
+                of_file(words.trim(), |it| it == path, is_person),
+                (path.to_owned(), name)
+            );
+        }
     }
 
     #[test]

@@ -39,7 +39,7 @@ pub(super) struct Screen {
 pub(super) struct Keyboard {
     /// Each prompt that is sent here requests one line, which arrives on `typed`.
     requests: Sender<String>,
-    typed: Receiver<String>,
+    typed: Receiver<io::Result<String>>,
     is_reading: bool,
 }
 
@@ -52,6 +52,11 @@ impl Screen {
             completion: None,
             arrivals: BTreeMap::new(),
         }
+    }
+
+    /// Returns whether a user sees the prompt. Otherwise a script drives the chat.
+    pub(super) fn has_prompt(&self) -> bool {
+        self.printer.is_some()
     }
 
     /// Shows a result: as text, or as an object for scripts.
@@ -164,29 +169,35 @@ pub(super) fn open(output: Output) -> (Screen, Keyboard) {
 }
 
 /// Reads one line for each prompt, until the input ends or the keyboard is dropped.
-fn read(mut prompts: Receiver<String>, typed: &Sender<String>) {
+fn read(mut prompts: Receiver<String>, typed: &Sender<io::Result<String>>) {
     let mut lines = peerglass_core::text::Decoder::new(stdin().lock()).split(b'\n');
     while prompts.blocking_recv().is_some()
-        && let Some(Ok(line)) = lines.next()
+        && let Some(line) = lines.next()
     {
-        let line = String::from_utf8_lossy(&line).into_owned();
+        let line = line.map(|line| String::from_utf8_lossy(&line).into_owned());
         if typed.blocking_send(line).is_err() {
             return;
         }
     }
 }
 
-/// Like `read`, with a line editor. Ctrl-C and Ctrl-D end the input.
+/// Like `read`, with a line editor. Ctrl-C discards a draft. On an empty line, Ctrl-C and Ctrl-D
+/// end the input.
 fn edit(
     mut editor: Editor<Completion, MemHistory>,
     mut prompts: Receiver<String>,
-    typed: &Sender<String>,
+    typed: &Sender<io::Result<String>>,
 ) {
     while let Some(prompt) = prompts.blocking_recv() {
         let line = match editor.readline(&prompt) {
             Ok(line) => line,
             // The window was resized.
             Err(ReadlineError::Signal(_)) => String::new(),
+            Err(ReadlineError::Interrupted)
+                if editor.helper().is_some_and(Completion::had_draft) =>
+            {
+                String::new()
+            }
             Err(ReadlineError::Io(why)) if why.kind() == io::ErrorKind::InvalidData => {
                 output::warn("the line is discarded: set the terminal to UTF-8, and type it again");
                 String::new()
@@ -195,7 +206,7 @@ fn edit(
         };
         // An error only loses an entry of the editor's history.
         let _ = editor.add_history_entry(&line);
-        if typed.blocking_send(line).is_err() {
+        if typed.blocking_send(Ok(line)).is_err() {
             return;
         }
     }
@@ -204,7 +215,7 @@ fn edit(
 impl Keyboard {
     /// Returns the next line, or `None` at the end of the input. Nothing is lost if the future is
     /// dropped.
-    pub(super) async fn line(&mut self, prompt: String) -> Option<String> {
+    pub(super) async fn line(&mut self, prompt: String) -> Option<io::Result<String>> {
         if !self.is_reading {
             self.is_reading = self.requests.send(prompt).await.is_ok();
         }

@@ -6,7 +6,7 @@ use chrono::Local;
 use peerglass_chat::board::Standing;
 use peerglass_chat::{Contact, Details, Entry, Event, File, Progress, View, What};
 use peerglass_core::plain::one_line;
-use peerglass_net::chat::{Invitation, Notice};
+use peerglass_net::chat::{Invitation, Lan, Notice};
 use peerglass_node::Reach;
 use serde::Serialize;
 
@@ -281,6 +281,7 @@ fn show_entry(entry: &Entry, is_again: bool, screen: &mut Screen) -> Result<(), 
     let line = format_new(entry, &Local::now());
     match (&entry.from, entry.what) {
         (Some(_), What::Dm) => screen.alert(&shown, line),
+        (None, What::Deed) if entry.group.is_some() => screen.item(&shown, line),
         // The typed line is already on the screen, and its delivery is reported separately.
         (None, _) if !screen.output.json && !entry.to.is_empty() => Ok(()),
         _ => screen.item(&shown, line),
@@ -345,7 +346,7 @@ fn show_event(event: &Event, chat: &Messenger, screen: &mut Screen) -> Result<()
         }
         Event::Me(contact) => show_me(contact, chat, screen),
         Event::Groups(all) => show_groups(all, screen),
-        Event::File(file) => show_file(file, screen),
+        Event::File(file) => show_file(file, chat, screen),
         Event::Game(game) => show_game(game, screen),
         // These are reported only after they have been written to disk.
         Event::Arrived(_) | Event::Picture { .. } => Ok(()),
@@ -388,7 +389,7 @@ fn show_groups(all: &[(String, Vec<String>)], screen: &mut Screen) -> Result<(),
     screen.item(&Shown::Groups { groups }, text)
 }
 
-fn show_file(file: &File, screen: &mut Screen) -> Result<(), Failure> {
+fn show_file(file: &File, chat: &Messenger, screen: &mut Screen) -> Result<(), Failure> {
     let (state, detail) = match &file.progress {
         Progress::Offered => ("offered", None),
         Progress::Moving => ("moving", None),
@@ -397,7 +398,13 @@ fn show_file(file: &File, screen: &mut Screen) -> Result<(), Failure> {
     };
     let name = one_line(&file.name);
     let with = one_line(&file.with);
+    // An inline offer cannot be withdrawn.
+    let is_share = |lan: &Lan| lan.chat().shares().any(|(number, _)| number == file.number);
     let text = match (&file.progress, file.is_mine) {
+        (Progress::Offered, true) if chat.lan().is_some_and(is_share) => format!(
+            "  {with} is asked whether to take {name} (offer {0}): DECLINE {0} withdraws it",
+            file.number
+        ),
         (Progress::Offered, true) => format!(
             "  {with} is asked whether to take {name} (offer {})",
             file.number

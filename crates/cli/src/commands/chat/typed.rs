@@ -1,8 +1,10 @@
 //! Parses the user's input: commands of LSNP (the Local Social Networking Protocol) and plain text.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use peerglass_chat::Command;
+use peerglass_core::plain::one_line;
 
 use super::access::Access;
 use super::question::Question;
@@ -27,6 +29,15 @@ impl Target {
     }
 }
 
+impl fmt::Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Target::Person(name) => write!(f, "{}", one_line(name)),
+            Target::Group(id) => write!(f, "group {}", one_line(id)),
+        }
+    }
+}
+
 /// A parsed line of input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ParsedLine {
@@ -42,11 +53,8 @@ pub(super) enum ParsedLine {
     Block(String),
     /// End the block of this peer.
     Unblock(String),
-    /// Offer the file at this path.
-    SendFile {
-        path: PathBuf,
-        to: String,
-    },
+    /// Offer a file. The words are its path, and then perhaps a name.
+    SendFile(String),
     /// Show the picture at this path to others.
     Picture(PathBuf),
     /// Show the user's own profile.
@@ -91,7 +99,8 @@ VERBOSE                toggle the display of every datagram
 HELP                   show this list
 QUIT                   exit
 POST and DM alone prompt for their arguments. Tab completes commands, names and paths.
-Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.";
+Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.
+There, //TEXT sends a text that begins with a slash.";
 
 pub(super) const MESH_HELP: &str = "\
 POST TEXT              send a public message, which everyone on the mesh can read
@@ -104,7 +113,8 @@ SEARCH WORD [100]      show the latest messages that contain WORD
 HELP                   show this list
 QUIT                   exit
 POST and DM alone prompt for their arguments. Tab completes commands and names.
-Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.";
+Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.
+There, //TEXT sends a text that begins with a slash.";
 
 /// The first word of every command.
 pub(super) const COMMANDS: &str = "ACCEPT ACCESS BLOCK DECLINE DM FOLLOW GROUP HELP HISTORY INVITE \
@@ -122,6 +132,15 @@ pub(super) fn read(line: &str, in_conversation: bool) -> ParsedLine {
     if line.is_empty() {
         return ParsedLine::Nothing;
     }
+    if line.starts_with("//") {
+        return ParsedLine::Text(line[1..].to_owned());
+    }
+    // Without its slash, `msg` is an ordinary word.
+    let word = if first.eq_ignore_ascii_case("/msg") {
+        "DM"
+    } else {
+        word
+    };
     // If `dm` were read as text, a message for one person would go to another.
     let is_command = is_command || word.eq_ignore_ascii_case("dm");
     let command =
@@ -229,17 +248,13 @@ fn group(what: &str, rest: String) -> ParsedLine {
     }
 }
 
-/// Parses `SEND FILE PATH NAME`. The path may contain spaces; the name may not.
+/// Parses `SEND FILE PATH NAME`.
 fn send(rest: &str) -> ParsedLine {
-    let file = rest.split_once(char::is_whitespace);
-    let file = file.filter(|(word, _)| word.eq_ignore_ascii_case("file"));
-    let path = file.and_then(|(_, rest)| rest.trim().rsplit_once(char::is_whitespace));
-    match path {
-        Some((path, to)) => ParsedLine::SendFile {
-            path: path_of(path),
-            to: to.to_owned(),
-        },
-        None => ParsedLine::Usage("SEND FILE PATH NAME"),
+    match rest.split_once(char::is_whitespace) {
+        Some((file, words)) if file.eq_ignore_ascii_case("file") => {
+            ParsedLine::SendFile(words.trim().to_owned())
+        }
+        _ => ParsedLine::Usage("SEND FILE PATH NAME"),
     }
 }
 
@@ -250,9 +265,16 @@ pub(super) fn reordered(path: &Path, to: &str, is_person: impl Fn(&str) -> bool)
     (is_person(name) && !is_person(to)).then(|| format!("SEND FILE {rest} {name}"))
 }
 
-/// Reads a path as a shell would: without its quotes, and with `~` for the home directory.
+/// Reads a path as a shell would: without its quotes and backslash escapes, and with `~` for the
+/// home directory. Backslashes stay on Windows, and in the name of a file that exists.
 pub(super) fn path_of(text: &str) -> PathBuf {
-    crate::paths::with_home(text.trim().trim_matches(['"', '\'']).into())
+    let text = text.trim().trim_matches(['"', '\'']);
+    let literal = crate::paths::with_home(text.into());
+    if cfg!(windows) || literal.exists() {
+        return literal;
+    }
+    let parts = Vec::from_iter(text.split(r"\\").map(|part| part.replace('\\', "")));
+    crate::paths::with_home(parts.join(r"\").into())
 }
 
 fn play(with: String, place: &str) -> ParsedLine {
@@ -322,10 +344,7 @@ mod tests {
             read("group tea", false),
             ParsedLine::Open(Target::Group("tea".into()))
         );
-        let sent = ParsedLine::SendFile {
-            path: "my cat.jpg".into(),
-            to: name.clone(),
-        };
+        let sent = ParsedLine::SendFile("my cat.jpg bob".into());
         assert_eq!(read("send file my cat.jpg bob", false), sent);
         let at = Some(4);
         assert_eq!(ask("PLAY bob 4"), Command::Play { with: name, at });
@@ -365,6 +384,9 @@ mod tests {
         assert_eq!(read("dm carol hi", true), dm("carol", "hi"));
         assert_eq!(read("dm", true), ParsedLine::Close);
         assert_eq!(read("I do", true), words("I do"));
+        assert_eq!(read("/msg carol hi", true), dm("carol", "hi"));
+        assert_eq!(read("MSG is salty", true), words("MSG is salty"));
+        assert_eq!(read("//quit", true), words("/quit"));
     }
 
     #[test]

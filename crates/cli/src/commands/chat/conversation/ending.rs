@@ -1,0 +1,170 @@
+//! The end of a chat. However it ends, one function decides whether everything was delivered.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use peerglass_chat::{Event, Progress, What};
+use peerglass_net::chat::Lan;
+use tokio::time::timeout;
+
+use super::Conversation;
+use crate::commands::chat::messenger::Messenger;
+use crate::commands::chat::screen::Keyboard;
+use crate::failure::{Code, Failure};
+use crate::output::count;
+
+/// The time that pending messages get to be delivered after the input has ended.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// The same time for a user who has typed `QUIT`, and waits for the shell.
+const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time that the reading thread gets to produce a line that is already in the input.
+const UNREAD_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The reason why no more lines are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ending {
+    /// The input has ended, or a script has sent `QUIT`.
+    Input,
+    /// A user has typed `QUIT` at the prompt.
+    Quit,
+}
+
+impl Ending {
+    pub(super) fn timeout(self) -> Duration {
+        match self {
+            Self::Input => DRAIN_TIMEOUT,
+            Self::Quit => QUIT_TIMEOUT,
+        }
+    }
+}
+
+/// What this run has failed to do so far, besides the messages that `Deliveries` tracks.
+#[derive(Default)]
+pub(super) struct Unfinished {
+    pub(super) refused_lines: u64,
+    /// The number of this run's first own entry. Offers of earlier runs do not count.
+    first_entry: Option<u64>,
+    /// The entry numbers of the offered files that have neither arrived nor failed.
+    open_files: BTreeSet<u64>,
+    failed_files: u64,
+    /// The posts on the mesh since which no one has been in range.
+    unheard_posts: u64,
+}
+
+impl Unfinished {
+    pub(super) fn record(&mut self, event: &Event, messenger: &Messenger) {
+        match event {
+            Event::Refused { .. } => self.refused_lines += 1,
+            Event::Here(_) => self.unheard_posts = 0,
+            Event::Said { entry, .. } if entry.from.is_none() => {
+                self.first_entry.get_or_insert(entry.number);
+                self.unheard_posts +=
+                    u64::from(entry.what == What::Post && messenger.is_alone_on_mesh());
+            }
+            Event::File(file)
+                if file.is_mine && self.first_entry.is_some_and(|it| it <= file.number) =>
+            {
+                self.failed_files += u64::from(matches!(file.progress, Progress::Failed(_)));
+                match file.progress {
+                    Progress::Offered | Progress::Moving => self.open_files.insert(file.number),
+                    Progress::Stored(_) | Progress::Failed(_) => {
+                        self.open_files.remove(&file.number)
+                    }
+                };
+            }
+            _ => {}
+        }
+    }
+}
+
+impl Conversation {
+    /// Returns whether waiting may get more of the work done.
+    pub(super) fn is_busy(&self) -> bool {
+        self.messenger.is_busy() || !self.unfinished.open_files.is_empty() || self.awaits_invitation
+    }
+
+    /// Returns the result of the chat, given that of its main loop.
+    pub(super) async fn conclude(
+        &mut self,
+        ended: Result<(), Failure>,
+        keyboard: &mut Keyboard,
+    ) -> Result<(), Failure> {
+        ignore_closed_output(ended)?;
+        // The results of the last lines may not have been counted yet.
+        while self.messenger.has_reports() {
+            let report = self.messenger.next().await?;
+            ignore_closed_output(self.show_report(report))?;
+        }
+        let mut problems = self.undelivered();
+        let ending = self.ending.map(|(ending, _)| ending);
+        if self.screen.has_prompt() && ending != Some(Ending::Input) {
+            return problems.into_iter().try_for_each(|why| self.warn(why));
+        }
+        if self.unfinished.refused_lines > 0 {
+            problems.insert(
+                0,
+                format!("{} refused", count(self.unfinished.refused_lines, "line")),
+            );
+        }
+        if self.question.is_some() {
+            problems.push("the input ended before the text of a message".to_owned());
+        }
+        if ending.is_none()
+            && let Ok(Some(_)) = timeout(UNREAD_TIMEOUT, keyboard.line(String::new())).await
+        {
+            problems.push("the chat was stopped before it had read all lines".to_owned());
+        }
+        if problems.is_empty() {
+            return Ok(());
+        }
+        let why = problems.join(", and ");
+        Err(Failure::new(Code::Failed, "do all that was asked", why))
+    }
+
+    /// Describes everything that was accepted in this run, and has not arrived.
+    fn undelivered(&self) -> Vec<String> {
+        let mut problems = Vec::new();
+        if self.messenger.lan().is_some_and(Lan::is_reading) {
+            problems.push("a file is not offered, because it was still being read".to_owned());
+        }
+        if !self.unfinished.open_files.is_empty() {
+            problems.push(
+                "a file is not fetched yet: it is available only while this chat runs".to_owned(),
+            );
+        }
+        if self.unfinished.failed_files > 0 {
+            problems.push(format!(
+                "{} did not arrive",
+                count(self.unfinished.failed_files, "file")
+            ));
+        }
+        if self.awaits_invitation {
+            problems.push("the invitation is not ready: keep the input open for longer".to_owned());
+        }
+        if self.unfinished.unheard_posts > 0 {
+            problems.push(format!(
+                "no one was in range for {}",
+                count(self.unfinished.unheard_posts, "post")
+            ));
+        }
+        if self.messenger.holds_posts() {
+            problems.push("the last posts leave at once, so iPhones may drop them".to_owned());
+        }
+        let late = self.deliveries.undelivered();
+        if late > 0 {
+            problems.push(format!(
+                "{} not delivered yet: what is kept is sent when this chat runs again",
+                count(late, "message")
+            ));
+        }
+        problems
+    }
+}
+
+/// A closed standard output (`| head`) has the exit code 0, which must not hide a lost message.
+fn ignore_closed_output(result: Result<(), Failure>) -> Result<(), Failure> {
+    match result {
+        Err(failure) if failure.code() == Code::Unheard => Ok(()),
+        other => other,
+    }
+}
