@@ -32,6 +32,11 @@ def endings(home: Path) -> None:
     content.type("DM bob hi")
     content.wait("delivery", state="delivered")
     (home / "note").write_text("hi")
+    content.type("SEND FILE note bob")
+    content.type(f"DECLINE {content.wait('file', state='offered')['entry']}")
+    withdrawal = content.wait("said")["entry"]
+    content.wait("delivery", entry=withdrawal, state="delivered")
+    bob.wait("file", state="failed")
     declined.type("SEND FILE note bob")
     bob.wait("file", state="offered")
     bob.type("DECLINE")

@@ -337,6 +337,7 @@ impl Conversation {
     }
 
     fn submit(&mut self, command: Command) -> Result<(), Failure> {
+        self.unfinished.note_withdrawal(&command);
         self.messenger.command(command)
     }
 

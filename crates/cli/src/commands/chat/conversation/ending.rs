@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use peerglass_chat::{Event, Progress, What};
+use peerglass_chat::{Command, Event, Progress, What};
 use peerglass_net::chat::Lan;
 use tokio::time::timeout;
 
@@ -52,6 +52,18 @@ pub(super) struct Unfinished {
 }
 
 impl Unfinished {
+    /// Stops expecting a file to arrive if `command` withdraws its offer.
+    pub(super) fn note_withdrawal(&mut self, command: &Command) {
+        if let Command::Accept {
+            which,
+            is_wanted: false,
+        } = command
+            && let Ok(number) = which.trim_start_matches('#').parse::<u64>()
+        {
+            self.open_files.remove(&number);
+        }
+    }
+
     pub(super) fn record(&mut self, event: &Event, messenger: &Messenger) {
         match event {
             Event::Refused { .. } => self.refused_lines += 1,
@@ -64,13 +76,14 @@ impl Unfinished {
             Event::File(file)
                 if file.is_mine && self.first_entry.is_some_and(|it| it <= file.number) =>
             {
-                self.failed_files += u64::from(matches!(file.progress, Progress::Failed(_)));
                 match file.progress {
-                    Progress::Offered | Progress::Moving => self.open_files.insert(file.number),
-                    Progress::Stored(_) | Progress::Failed(_) => {
-                        self.open_files.remove(&file.number)
+                    Progress::Offered => _ = self.open_files.insert(file.number),
+                    Progress::Moving => {}
+                    Progress::Stored(_) => _ = self.open_files.remove(&file.number),
+                    Progress::Failed(_) => {
+                        self.failed_files += u64::from(self.open_files.remove(&file.number))
                     }
-                };
+                }
             }
             _ => {}
         }
