@@ -390,7 +390,7 @@ impl Chat {
                 .filter(|_| !added.is_empty())
                 .unwrap_or(group.added_at);
         } else if clock.is_some_and(|clock| clock < group.added_at) {
-            // The member may have been added again since. If not, the creator reports the departure.
+            // The member may have been added again. If not, the creator reports the departure.
             return Ok(());
         }
         let before = group.members.clone();
