@@ -11,9 +11,9 @@ use peerglass_core::plain::is_obeyed;
 use peerglass_core::{Name, Peer, Save, Saved, Time};
 
 use crate::history::{Change, Delivery, Entry, History, What};
-use crate::interface::{Config, Contact, Event};
+use crate::interface::{Config, Event};
 use crate::keys::Public;
-use crate::people::{Details, People, Who, storage_key};
+use crate::people::{Contact, Details, People, Who, storage_key};
 use crate::roster::MAX_NAME_LEN;
 use crate::user::flaw_of_name;
 

@@ -9,6 +9,7 @@ use crate::files::{Arrived, File, Offer};
 use crate::games::View;
 use crate::history::{Delivery, Entry};
 use crate::hosts::{Hosts, Simulated};
+use crate::people::Contact;
 
 /// Timeouts, limits and network settings of a chat peer.
 #[derive(Clone, Debug)]
@@ -277,28 +278,6 @@ pub struct Picture {
     pub kind: String,
     /// The image data.
     pub bytes: Arc<[u8]>,
-}
-
-/// A peer as it is presented to the user.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Contact {
-    /// The name that selects this contact in commands.
-    pub label: String,
-    /// The user id.
-    pub user: String,
-    /// The display name that the contact chose.
-    pub name: String,
-    /// The contact's status line.
-    pub status: String,
-    /// The first digits of the key's [fingerprint](crate::Details::fingerprint). `None` if the
-    /// contact does not sign, in which case any host on the LAN can read the conversation.
-    pub key: Option<String>,
-    /// `true` if the contact is present.
-    pub is_here: bool,
-    /// `true` if the contact follows this peer.
-    pub follows: bool,
-    /// `true` if this peer follows the contact.
-    pub followed: bool,
 }
 
 /// A notification for the local user.

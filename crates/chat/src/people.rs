@@ -14,7 +14,6 @@ use std::collections::BTreeMap;
 
 use peerglass_core::{Key, Peer, Saved, Time};
 
-use crate::interface::Contact;
 use crate::keys::Public;
 use crate::lines::{Lines, Style};
 use crate::message::Kind;
@@ -53,6 +52,28 @@ impl fmt::Display for Who {
             Who::User(user) => f.write_str(user),
         }
     }
+}
+
+/// A peer as it is presented to the user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Contact {
+    /// The name that selects this contact in commands.
+    pub label: String,
+    /// The user id.
+    pub user: String,
+    /// The display name that the contact chose.
+    pub name: String,
+    /// The contact's status line.
+    pub status: String,
+    /// The first digits of the key's [fingerprint](crate::Details::fingerprint). `None` if the
+    /// contact does not sign, in which case any host on the LAN can read the conversation.
+    pub key: Option<String>,
+    /// `true` if the contact is present.
+    pub is_here: bool,
+    /// `true` if the contact follows this peer.
+    pub follows: bool,
+    /// `true` if this peer follows the contact.
+    pub followed: bool,
 }
 
 /// Additional information about a [`Contact`].

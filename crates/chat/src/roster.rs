@@ -18,11 +18,11 @@ mod relay;
 
 use peerglass_core::{Cx, Peer, Saved, Time};
 
-use crate::interface::{Contact, Picture};
+use crate::interface::Picture;
 use crate::keys::Secret;
 use crate::lines::{Lines, Style};
 use crate::message::{Kind, Message};
-use crate::people::{LookupError, People, Person, Who};
+use crate::people::{Contact, LookupError, People, Person, Who};
 use crate::{Chat, user};
 
 pub(crate) use dialects::{Acknowledges, endpoints};

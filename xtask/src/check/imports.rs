@@ -72,7 +72,7 @@ const SMALL: usize = 8;
 /// The larger cycles, each by one of its files, with their sizes. They may shrink but not grow.
 const CYCLES: &[(&str, usize)] = &[
     ("crates/archive/src/computed.rs", 18),
-    ("crates/chat/src/roster.rs", 19),
+    ("crates/chat/src/roster.rs", 17),
     ("crates/core/src/show.rs", 11),
     ("crates/history/src/transactions/mod.rs", 22),
     ("crates/lab/src/live.rs", 10),

@@ -19,10 +19,10 @@ use peerglass_core::{Cx, Peer, Time};
 
 use super::Roster;
 use crate::Chat;
-use crate::interface::{Contact, Event, Timer};
+use crate::interface::{Event, Timer};
 use crate::lines::Style;
 use crate::message::{Kind, Message};
-use crate::people::{Person, Sender, Who, storage_key};
+use crate::people::{Contact, Person, Sender, Who, storage_key};
 
 /// The short intervals between the first announcements, which may be lost.
 const STARTUP_INTERVALS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(4)];
