@@ -43,8 +43,13 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 /// otherwise.
 const BUSY: Duration = Duration::from_secs(40);
 /// The bounds on [`Run::size`]. The first is a length of `Debug` output, which includes field
-/// names.
-const MAX_SIZE: [usize; 3] = [90_850, 16_000, 12];
+/// names. It excludes the finished messages that are remembered, whose number depends on how much
+/// the plan has made the friend relay.
+const MAX_SIZE: [usize; 3] = [50_000, 16_000, 12];
+/// The length of `Debug` output for one remembered message.
+const REMEMBERED_SIZE: usize = 800;
+/// A message is remembered for two days, each with four bursts of 15.
+const MAX_REMEMBERED: usize = 2 * 4 * 15;
 
 #[test]
 fn weeks_of_overload_and_faults_keep_the_invariants() {
@@ -384,7 +389,10 @@ impl Run {
             };
             assert!(is_true, "request {number} is {outcome:?}");
         }
-        let size = self.size();
+        let remembered = self.remembered();
+        assert!(remembered <= MAX_REMEMBERED, "{remembered} are remembered");
+        let mut size = self.size();
+        size[0] -= remembered * REMEMBERED_SIZE;
         assert!(
             size.iter().zip(MAX_SIZE).all(|(size, max)| *size <= max),
             "{size:?}"
@@ -407,6 +415,13 @@ impl Run {
                 .sum::<usize>();
         }
         [memory, disk, sim.stats().pending]
+    }
+
+    fn remembered(&self) -> usize {
+        let peers = [0, 1, 2].map(|it| self.world.sim.peer(Peer(it)).unwrap());
+        let samples = peers.iter().flat_map(|it| it.endpoint.samples());
+        let counts = samples.filter(|it| it.name == "messages_remembered");
+        counts.map(|it| it.value as usize).sum()
     }
 
     /// Returns the kinds of item that have overflowed a limit.
