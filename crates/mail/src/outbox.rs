@@ -76,7 +76,7 @@ pub(crate) struct Outbox {
     attributes: Interner,
     /// The [`index_key`] of each id and alias, with the number of its message.
     ids: BTreeSet<(u64, u64)>,
-    /// An index of the messages with [`Attributes::relayed_for`], by that value, receiver and number.
+    /// The messages with [`Attributes::relayed_for`], by that value, receiver and number.
     relayed: BTreeSet<(Relayed, Public, u64)>,
     /// The next deadline of each message: its expiry or, once it is finished, its removal.
     deadlines: BTreeSet<(Time, u64)>,
