@@ -1,4 +1,6 @@
-"""Compares the outputs that a page shows with a run in the current folder: `python guide.py PAGE`.
+"""Compares the outputs that a page shows with a run in the current folder.
+
+`python guide.py PAGE` acts on these blocks:
 
 | block | action |
 |---|---|
@@ -9,10 +11,12 @@
 | `sh`, after "leave it running:" | starts it, and waits for the text that follows |
 
 Other blocks are not run. In an output, `…` stands for any text. A command may fail only if the page
-shows some of its output, and `echo $?` prints its exit code.
+shows some of its output, and `echo $?` prints its exit code. A reference whose examples "continue
+the guide's" is run after its guide.
 """
 
 import doctest
+import itertools
 import re
 import shlex
 import sys
@@ -30,6 +34,12 @@ def shows_output(page: str) -> bool:
     return any(shown or kind in ("console", "pycon") for _, kind, _, shown in BLOCK.findall(page))
 
 
+def read(page: Path) -> str:
+    text = page.read_text("utf-8")
+    continues = re.search(r"continue\s+the\s+guide's", text)
+    return read(page.parents[1] / page.name) + text if continues else text
+
+
 class GuideReader(Reader):
     """A reader with a Python prompt beside the terminals."""
 
@@ -37,6 +47,7 @@ class GuideReader(Reader):
         super().__init__(folder)
         self.variables: dict[str, object] = {"__name__": "__main__"}
         self.exit_code = 0
+        self.numbers = itertools.count(1)
 
     def differences(self, page: str) -> Iterator[str]:
         """Describes every wrong output, so that one run suffices to update a page."""
@@ -66,7 +77,9 @@ class GuideReader(Reader):
             yield f"{command}\nprints\n{output}\ninstead of\n{shown}"
 
     def evaluate(self, block: str) -> list[str]:
-        examples = doctest.DocTestParser().get_doctest(block, self.variables, "pycon", None, 0)
+        # A traceback looks up its lines by this name, so blocks must not share it.
+        name = f"block {next(self.numbers)}"
+        examples = doctest.DocTestParser().get_doctest(block, self.variables, name, None, 0)
         # The parser makes a copy, in which functions would miss the variables of later blocks.
         examples.globs = self.variables
         reports: list[str] = []
@@ -88,4 +101,4 @@ if __name__ == "__main__":
     # As at a Python prompt, the page's files can be imported.
     sys.path.insert(0, "")
     with GuideReader(Path.cwd()) as reader:
-        sys.exit("\n".join(reader.differences(Path(sys.argv[1]).read_text("utf-8"))) or None)
+        sys.exit("\n".join(reader.differences(read(Path(sys.argv[1])))) or None)

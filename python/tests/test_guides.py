@@ -35,7 +35,19 @@ SLOW = [
     "records.md",
     "replay.md",
     "views.md",
+    "reference/assignments.md",
+    "reference/checking.md",
+    "reference/course.md",
+    "reference/filters.md",
+    "reference/history.md",
+    "reference/maelstrom.md",
+    "reference/protocols.md",
+    "reference/python.md",
+    "reference/records.md",
+    "reference/replay.md",
+    "reference/scenarios.md",
     "reference/summary.md",
+    "reference/testing.md",
 ]
 
 
