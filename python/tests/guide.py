@@ -30,10 +30,6 @@ FILE = re.compile(r"[Tt]his\s+(?:as\s+)?`([\w-]+\.\w+)`")
 COMMAND = re.compile(r"^\$ (.*)\n((?:(?!\$ ).*\n)*)", re.MULTILINE)
 
 
-def shows_output(page: str) -> bool:
-    return any(shown or kind in ("console", "pycon") for _, kind, _, shown in BLOCK.findall(page))
-
-
 def read(page: Path) -> str:
     text = page.read_text("utf-8")
     continues = re.search(r"continue\s+the\s+guide's", text)

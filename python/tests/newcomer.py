@@ -66,9 +66,10 @@ def follow_offline(
         require(WORKBENCH.exists(), "the workbench: cargo build -p peerglass-workbench")
         (tmp_path / "peerglass").symlink_to(ROOT)
     else:
-        for variable in ("HOME", "XDG_DATA_HOME", "XDG_CONFIG_HOME"):
+        for variable in ("HOME", "XDG_DATA_HOME"):
             monkeypatch.setenv(variable, str(tmp_path / "home"))
-        monkeypatch.delenv("PEERGLASS_DATA_DIR", raising=False)
+        for variable in ("PEERGLASS_DATA_DIR", "XDG_CONFIG_HOME"):
+            monkeypatch.delenv(variable, raising=False)
 
     follow = [sys.executable, reader.__file__, page]
     run_offline([*CONTAINED, *network, *follow], tmp_path / "work")

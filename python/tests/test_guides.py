@@ -34,6 +34,7 @@ SLOW = [
     "maelstrom.md",
     "records.md",
     "replay.md",
+    "settings.md",
     "views.md",
     "reference/assignments.md",
     "reference/checking.md",
