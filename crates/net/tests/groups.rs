@@ -6,6 +6,7 @@ mod outsiders;
 mod sockets;
 mod topologies;
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use peerglass_net::subscriptions::Subscriber;
@@ -17,6 +18,10 @@ const WEB: &[&str] = &["websocket"];
 
 /// Returns a world with a LAN, and with WebSockets whose round trip is 60 ms.
 fn world(seed: u64) -> World {
+    world_with(seed, Config::default())
+}
+
+fn world_with(seed: u64, config: Config) -> World {
     let websocket = About {
         frame: 64 << 10,
         typical: Duration::from_millis(60),
@@ -24,7 +29,7 @@ fn world(seed: u64) -> World {
     };
     let carriers = vec![About::new("lan", Tier::Direct), websocket];
     let recorder = Box::new(peerglass_record::Off);
-    let mut world = World::with(seed, carriers, Config::default(), recorder);
+    let mut world = World::with(seed, carriers, config, recorder);
     world.set_discovery("websocket", false);
     world
 }
@@ -42,4 +47,12 @@ fn read(world: &mut World, subscriber: &Subscriber) -> Vec<String> {
         message.accept();
     }
     texts
+}
+
+thread_local!(static WARNINGS: RefCell<Vec<String>> = RefCell::default());
+
+fn collect_warnings(net: &Net) {
+    net.on_log(|level, line| {
+        WARNINGS.with_borrow_mut(|all| all.extend((level == "warning").then(|| line.to_owned())));
+    });
 }

@@ -1,5 +1,7 @@
 //! Members that restart, sleep or leave for good.
 
+mod expiry;
+
 use std::collections::BTreeSet;
 
 use peerglass_net::subscriptions::Subscribe;
@@ -16,7 +18,11 @@ struct Star {
 
 impl Star {
     fn new() -> Self {
-        let mut world = world(1);
+        Self::with(Config::default())
+    }
+
+    fn with(config: Config) -> Self {
+        let mut world = world_with(1, config);
         let hub = member(&mut world, "hub", WEB);
         let names = BTreeSet::new();
         Self { world, hub, names }
@@ -58,6 +64,11 @@ fn publish(world: &mut World, net: &Net, count: usize) -> Vec<String> {
         world.run_for(SECOND / 10);
     }
     texts
+}
+
+/// Publishes once, and returns the number of copies.
+fn copies(world: &mut World, net: &Net) -> usize {
+    world.run(net.publish("order", "one")).unwrap().unwrap()
 }
 
 fn read_later(world: &mut World, subscriber: &Subscriber) -> Vec<String> {
@@ -173,4 +184,82 @@ fn passing_members_do_not_evict_a_sleeping_subscriber() {
     let laptop = join(world, "laptop");
     let archive = subscribe(world, &laptop, durable());
     assert_eq!(read_later(world, &archive), orders);
+}
+
+#[test]
+fn members_that_never_meet_exchange_everything_through_a_friend_that_has_not_added_them() {
+    let mut star = Star::new();
+    let bob = star.join("bob");
+    let to = bob.key();
+    star.world.run(bob.close()).unwrap();
+    let carol = star.join("carol");
+    let _archive = subscribe(&mut star.world, &carol, durable());
+    star.world.run(carol.close()).unwrap();
+
+    let alice = star.join("alice");
+    alice.add_friend(star.hub.card());
+    let orders = publish(&mut star.world, &alice, 50);
+    star.world.run(alice.send(to, "call me")).unwrap().unwrap();
+    star.world.run(alice.close()).unwrap();
+
+    let archive = star.join_with("carol", durable());
+    assert_eq!(read_later(&mut star.world, &archive), orders);
+    let bob = star.join("bob");
+    assert!(
+        star.world
+            .run_within(SECOND * 5, bob.next())
+            .flatten()
+            .is_some()
+    );
+    star.world.run(bob.close()).unwrap();
+    star.world.crash("carol");
+    let alice = star.join("alice");
+    let drained = star.world.run_within(SECOND * 10, alice.drain());
+    assert!(drained.unwrap().unwrap().missed().is_empty());
+}
+
+#[test]
+fn records_of_many_pages_reach_a_newcomer_before_its_first_publication() {
+    let mut star = Star::new();
+    let names = ["a", "b", "c", "d", "e", "f"];
+    for name in names {
+        let net = star.join(name);
+        let long = (0..8).map(|it| Subscribe::new("x".repeat(250)).durable(it.to_string()));
+        for options in long.chain([durable()]) {
+            drop(subscribe(&mut star.world, &net, options));
+        }
+        star.world.crash(name);
+    }
+    let till = member(&mut star.world, "till", WEB);
+    till.add(star.hub.card());
+    let copies = star.world.run(till.publish("order", "first"));
+    assert_eq!(copies.unwrap().unwrap(), names.len());
+}
+
+#[test]
+fn a_removed_member_comes_back_when_it_is_heard_and_not_with_an_old_record() {
+    let mut star = Star::new();
+    let [shop, guest] = ["shop", "guest"].map(|name| star.join(name));
+    let _room = subscribe(&mut star.world, &guest, durable());
+    star.world.crash("guest");
+    star.world.run_for(SECOND);
+    shop.remove(guest.key());
+    star.world.run(shop.close()).unwrap();
+    let shop = star.join("shop");
+    star.world.run_for(SECOND * 700);
+    assert_eq!(copies(&mut star.world, &shop), 0);
+    let _room = star.join_with("guest", durable());
+    assert_eq!(copies(&mut star.world, &shop), 1);
+}
+
+#[test]
+fn the_end_of_a_subscription_reaches_a_publisher_that_was_away() {
+    let mut star = Star::new();
+    let [shop, guest] = ["shop", "guest"].map(|name| star.join(name));
+    let _room = subscribe(&mut star.world, &guest, durable());
+    star.world.run(shop.close()).unwrap();
+    star.world.run(guest.unsubscribe("all")).unwrap().unwrap();
+    star.world.run(guest.close()).unwrap();
+    let shop = star.join("shop");
+    assert_eq!(copies(&mut star.world, &shop), 0);
 }

@@ -1,7 +1,5 @@
 //! A peer without the invitation learns nothing, and delivers nothing.
 
-use std::cell::RefCell;
-
 use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::{State, Strangers};
 
@@ -61,15 +59,11 @@ fn a_new_invitation_shuts_out_a_member_that_has_all_cards() {
     }
 }
 
-thread_local!(static WARNINGS: RefCell<Vec<String>> = RefCell::default());
-
 /// Starts a peer on the LAN, and collects its warnings.
 fn open_in(world: &mut World, name: &str, group: &str) -> Net {
     world.set_group(name, group);
     let net = world.open_on(name, LAN);
-    net.on_log(|level, line| {
-        WARNINGS.with_borrow_mut(|all| all.extend((level == "warning").then(|| line.to_owned())));
-    });
+    collect_warnings(&net);
     net
 }
 
