@@ -463,7 +463,7 @@ impl Mail {
             return Err(Unsent::TooLong { length, limit });
         }
         let full = |waiting, scope| Err(Unsent::Full { waiting, scope });
-        if contact.open.len() >= config.each {
+        if !self.has_room_in_queue(to, 1, config) {
             return full(contact.open.len(), "for this person");
         }
         let is_full =

@@ -5,23 +5,16 @@
 //!      ▲                                                │ ▲                           │
 //!      └──────────────── it is heard ───────────────────┘ └─── any member hears it ───┘
 //! ```
+//!
+//! A member that is present gets jobs, calls and turns in queue groups. One that is away gets copies
+//! for its durable subscriptions, which friends hold too. One that has expired gets no new copies,
+//! and blocks nothing. Outside a group, no contact expires.
 
 use core::time::Duration;
 
 use peerglass_core::Time;
 
 use crate::config::Config;
-
-/// The state of a contact. Only the members of a group expire.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MemberState {
-    /// It gets turns in queue groups, jobs and calls.
-    Present,
-    /// Its durable subscriptions get copies, which friends hold too.
-    Away,
-    /// It gets no new copies, and blocks nothing.
-    Expired,
-}
 
 /// The last sighting of a contact. It has no dates, so peers need no common clock to compare two.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,6 +26,13 @@ pub(crate) struct Sighting {
 }
 
 impl Sighting {
+    /// Stands for a member that this peer has not heard. Its absence begins now, unless another
+    /// member knows better.
+    pub(crate) const UNKNOWN: Self = Self {
+        age: Duration::MAX,
+        absence: Duration::ZERO,
+    };
+
     /// Combines what two observers know: the later sighting, and the shorter downtime.
     pub(crate) fn merge(self, other: Self, config: &Config) -> Self {
         // Transit makes a sighting look younger. Passing it back and forth must not renew it.

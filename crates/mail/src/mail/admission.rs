@@ -269,11 +269,7 @@ impl Mail {
     /// Returns the earliest send whose receiver is below its own limit. The outbox has room for
     /// only `all / each` receivers at that limit, so the search is short.
     pub(super) fn first_waiting(&self, config: &Config) -> Option<(Tag, Public)> {
-        let has_room = |to| {
-            self.contacts
-                .get(to)
-                .is_none_or(|contact| contact.open.len() < config.each)
-        };
+        let has_room = |to| self.has_room_in_queue(to, 1, config);
         self.admission
             .heads
             .iter()

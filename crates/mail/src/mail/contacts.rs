@@ -69,7 +69,7 @@ pub(crate) struct ContactState {
     /// Whether the contact and this peer store and forward messages for each other.
     pub(super) is_friend: bool,
     pub(super) provenance: Provenance,
-    /// Whether nothing has arrived from the contact since this peer got its current group secret.
+    /// Whether the contact has yet to show that it has this peer's current group secret.
     pub(crate) is_former_member: bool,
     /// The last sighting, and the one on disk. Only those of a group's members are saved.
     pub(crate) last_seen: LastSeen,
@@ -306,8 +306,9 @@ pub(crate) struct Contacts {
     next: u64,
     /// The number of times that any contact's card was replaced.
     pub(crate) changed_cards: u64,
-    /// The time up to which absences are counted.
+    /// The time up to which absences are counted, and how much was counted since the start.
     counted_until: Time,
+    uptime: Duration,
     /// The unknown peers that were reported to the application.
     strangers: BTreeMap<Public, Stranger>,
     /// The keys of `strangers`, in eviction order.

@@ -10,6 +10,7 @@ use super::Mail;
 use super::inbox::Stored;
 use crate::config::Config;
 use crate::envelope::Id;
+use crate::flight::Content;
 use crate::headers::Headers;
 use crate::interface::{Draft, Letter, State};
 use crate::keys::Public;
@@ -49,11 +50,11 @@ impl Mail {
         let all = reserved.outgoing + 1;
         let contact = self.contacts.get(to);
         let fits = match contact {
-            Some(contact) => {
+            Some(_) => {
                 let count = *each + 1;
                 let bytes = (*each + 1) * length;
                 let has_room = self.has_room_for_all(all, length, config);
-                contact.open.len() + *each < config.each
+                self.has_room_in_queue(to, count, config)
                     && (has_room || self.is_within_share(to, count, bytes, config))
                     && self.may_bypass_waiting(to, count, bytes, config)
             }
@@ -62,6 +63,19 @@ impl Mail {
         *each += usize::from(fits);
         reserved.outgoing += usize::from(fits && contact.is_some());
         fits
+    }
+
+    /// Returns whether a contact's own limit allows `count` more messages. What this peer holds for
+    /// it as a friend does not count, or others could make this peer's publications fail.
+    pub(crate) fn has_room_in_queue(&self, to: Public, count: usize, config: &Config) -> bool {
+        self.contacts.get(to).is_none_or(|contact| {
+            let excess = (contact.open.len() + count).saturating_sub(config.each);
+            let held = contact
+                .open
+                .iter()
+                .filter(|it| self.is_forward(Content::Draft(it.1)));
+            excess == 0 || self.outbox.held() > 0 && held.take(excess).count() == excess
+        })
     }
 
     /// Returns whether the limits that all contacts share allow `count` more copies.

@@ -68,7 +68,14 @@ impl Mail {
             return Ok(());
         }
         let is_full = self.outbox.held() + body.len() > config.held;
-        if is_full || self.outbox.open() >= config.all || !may_bypass_waiting {
+        // Members that the application has not chosen as friends leave room for its own messages.
+        let is_chosen = !self.is_in_group() || self.contacts.is_friend(from);
+        let limit = if is_chosen {
+            config.all
+        } else {
+            config.all / 2
+        };
+        if is_full || self.outbox.open() >= limit || !may_bypass_waiting {
             return Err(Refusal::Full);
         }
         self.charge_holding(from, (id, to), body.len(), cx)?;

@@ -69,7 +69,7 @@ pub(super) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
 }
 
 impl Mail {
-    /// Asks friends to hold the queued messages of all unreachable contacts.
+    /// Asks friends to hold the queued messages of all contacts that are away.
     pub(super) fn request_all_holds(&mut self, cx: &mut Cx<'_, Self>) {
         for peer in self.contacts.select_active(|it| self.needs_friends(it, cx)) {
             self.request_holds(peer, cx);
@@ -138,17 +138,17 @@ impl Mail {
         }
     }
 
-    /// Returns whether messages wait for a contact that is away. Outside a group, a contact that has
-    /// not been heard since the start is first searched for, because holding may cost credits.
+    /// Returns whether messages wait for a contact that is away. Outside a group, an attempt has to
+    /// fail first, because holding may cost credits. Once its route is withdrawn, none can be made.
     fn needs_friends(&self, contact: &ContactState, cx: &Cx<'_, Self>) -> bool {
-        let is_away = || {
-            !contact.is_present(cx.now(), cx.config())
-                && (self.is_in_group() || !contact.is_silent())
+        let is_away = || match self.is_in_group() {
+            true => !contact.is_present(cx.now(), cx.config()),
+            false => !contact.is_silent() && contact.paths.iter().all(|it| it.heard.is_none()),
         };
         !contact.open.is_empty() && (contact.is_unreachable || is_away())
     }
 
-    /// Returns the friends that are online, if `peer` is unreachable and has undelivered messages.
+    /// Returns the friends that are online, if `peer` is away and has undelivered messages.
     fn friends_for(&self, peer: Public, cx: &Cx<'_, Self>) -> Vec<Public> {
         if !self
             .contacts

@@ -2,7 +2,7 @@
 //! removes a member.
 //!
 //! A peer that starts with a new invitation cannot tell which of its contacts have got that too.
-//! Each is therefore a *former* member until a frame from it arrives, which proves that it has the
+//! Each is therefore a *former* member until a frame or a signed record proves that it has the
 //! invitation. Former members are still dialled, but nothing new is published to them: it would
 //! wait in the outbox, and reach them if the peer ever started with the old invitation again.
 

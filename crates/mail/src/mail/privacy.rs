@@ -66,7 +66,7 @@ impl Config {
         self.carriers.iter().any(|carrier| carrier.is_private)
     }
 
-    pub(super) fn has_plain(&self) -> bool {
+    pub(crate) fn has_plain(&self) -> bool {
         self.carriers.iter().any(|carrier| !carrier.is_private)
     }
 }

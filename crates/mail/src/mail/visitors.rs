@@ -4,7 +4,6 @@
 //! needs its slot. An evicted visitor is added again when it returns. The ids of its messages and
 //! requests are stored separately from the contact, so deduplication survives the eviction.
 
-use core::cmp::Reverse;
 use core::time::Duration;
 
 use peerglass_core::Cx;
@@ -19,6 +18,8 @@ use crate::paths::Path;
 
 /// The minimum time for which an absent visitor is still dialled. `Config::life` may extend it.
 const MIN_DIAL_PERIOD: Duration = Duration::from_secs(24 * 3600);
+/// Sleeping subscribers are evicted only if under 1 / this of all contacts are other visitors.
+const SPARE_SHARE_DIVISOR: usize = 8;
 
 impl Mail {
     /// Returns the policy for unknown peers. In a group, only members' frames are accepted.
@@ -43,7 +44,9 @@ impl Mail {
     pub(crate) fn strangers(&self, cx: &Cx<'_, Self>) -> Strangers {
         let needed = self.evictions_needed();
         match self.policy(cx.config()) {
-            Strangers::Welcome if self.evictable_visitors(cx).take(needed).count() < needed => {
+            Strangers::Welcome
+                if needed > 0 && self.replaceable_visitors(cx).take(needed).count() < needed =>
+            {
                 Strangers::Ask
             }
             policy => policy,
@@ -66,19 +69,11 @@ impl Mail {
         if needed == 0 {
             return;
         }
-        let mut evictable_visitors: Vec<_> = self
-            .evictable_visitors(cx)
-            .map(|(peer, contact)| {
-                (
-                    contact.eviction_cost(),
-                    Reverse(contact.last_seen.absence),
-                    contact.last_seen.date,
-                    peer,
-                )
-            })
-            .collect();
-        evictable_visitors.sort_unstable();
-        for (.., peer) in evictable_visitors.into_iter().take(needed) {
+        let rank =
+            |(peer, it): (Public, &ContactState)| (it.eviction_cost(), it.last_seen.date, peer);
+        let mut ranked = Vec::from_iter(self.replaceable_visitors(cx).map(rank));
+        ranked.sort_unstable();
+        for (.., peer) in ranked.into_iter().take(needed) {
             self.remove_contact(peer, cx);
         }
     }
@@ -114,6 +109,18 @@ impl Mail {
         let default = self.identity.group().map_or(usize::MAX, |_| MAX_MEMBERS);
         let max = self.presence.max_peers.unwrap_or(default);
         (self.contacts.len() + 1).saturating_sub(max)
+    }
+
+    /// Returns the visitors whose place a newcomer may take. A member that has just left may look
+    /// present or busy for minutes, so subscribers give way only if little else ever could.
+    fn replaceable_visitors(
+        &self,
+        cx: &Cx<'_, Self>,
+    ) -> impl Iterator<Item = (Public, &ContactState)> {
+        let is_cheap = |it: &ContactState| it.is_visitor() && it.eviction_cost() == 0;
+        let cheap = self.contacts.iter().filter(|it| is_cheap(it.1)).count();
+        let takes_subscribers = cheap * SPARE_SHARE_DIVISOR < self.contacts.len();
+        (self.evictable_visitors(cx)).filter(move |it| takes_subscribers || is_cheap(it.1))
     }
 
     /// Returns the visitors that are offline, and with which nothing is pending. Copies for

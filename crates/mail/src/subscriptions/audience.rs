@@ -172,11 +172,7 @@ impl<P: Host> Layer<'_, P> {
         self.refresh_index();
         let index = &self.state.index;
         let mut matches = Matches::default();
-        matches.omitted.unknown = index.unknown.or(self
-            .state
-            .pulls
-            .failed
-            .filter(|it| self.mail.contacts.is_current(*it)));
+        matches.omitted.unknown = index.unknown.or_else(|| self.better_informed_member());
         let mut former_groups = BTreeSet::new();
         let mut suspended_groups = BTreeSet::new();
         for number in index.matching(&publish.draft.topic) {

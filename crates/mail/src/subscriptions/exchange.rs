@@ -24,6 +24,7 @@ use peerglass_core::internal::Alarm;
 use peerglass_core::{Cx, Saved, Time, backoff};
 
 use super::drops::DropReason;
+use super::pulls::Digests;
 use super::wire::{Interest, Notice, Session, Version};
 use super::{Host, Layer, Timer, records};
 use crate::config::Strangers;
@@ -69,9 +70,9 @@ pub(super) struct Exchange {
     /// The contact's list, ordered by id.
     list: Vec<Interest>,
     version: Version,
-    /// A member's signature of the list's durable part, and the digest in its last notice.
+    /// A member's signature of the list's durable part.
     signature: Option<[u8; 64]>,
-    digest: Option<u64>,
+    digests: Option<Digests>,
     /// This peer's session with a member, and the beginning of the member's with this peer.
     session: Option<Session>,
     remote_session: Option<Time>,
@@ -212,6 +213,9 @@ impl<P: Host> Layer<'_, P> {
     /// Asks for the lists that a publication needs, on the transports that it may take.
     pub(super) fn request_lists(&mut self, is_private: bool, cx: &mut Cx<'_, P>) {
         self.state.has_published |= !is_private;
+        if !is_private {
+            self.check_for_suspension(cx);
+        }
         if !is_private && !core::mem::replace(&mut self.state.exchanges.are_plain, true) {
             let exchanges = self.state.exchanges.all.iter();
             for peer in Vec::from_iter(exchanges.filter(|it| it.1.is_private).map(|it| *it.0)) {
@@ -326,9 +330,11 @@ impl<P: Host> Layer<'_, P> {
             self.poll_workers_now(peer, cx);
         }
         // The digest covers the sender's own list, so it can be compared only once that is known.
-        let exchange = self.state.exchanges.entry(peer);
-        if exchange.is_current && self.mail.is_in_group() {
-            let is_first = core::mem::replace(&mut exchange.digest, digest).is_none();
+        if self.state.exchanges.entry(peer).is_current && self.mail.is_in_group() {
+            let own = self.digest();
+            let digests = digest.map(|remote| Digests { remote, own });
+            let exchange = self.state.exchanges.entry(peer);
+            let is_first = core::mem::replace(&mut exchange.digests, digests).is_none();
             let is_forced = is_first && self.mail.contacts.is_friend(peer);
             self.pull_from(peer, is_private, is_forced, cx);
         }

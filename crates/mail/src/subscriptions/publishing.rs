@@ -114,8 +114,8 @@ impl<P: Host> Layer<'_, P> {
             plan = self.plan_copies(tag, &audiences, length, cx.config());
         }
         let is_short_of_room = |(peer, _): &(Public, Members)| {
-            let contact = self.mail.contacts.get(*peer);
-            contact.is_some_and(|it| it.open.len() < cx.config().each)
+            self.mail.contacts.has(*peer)
+                && self.mail.has_room_in_queue(*peer, 1, cx.config())
                 && !self
                     .mail
                     .has_room_for_all(audiences.len(), length, cx.config())

@@ -20,10 +20,19 @@ pub(super) struct Pulls {
     pub(super) pulled: BTreeSet<u64>,
     /// The time of the next periodic pull. `None`: no pull has finished since the start.
     pub(super) next_periodic: Option<Time>,
+    /// The time of the last publication or announcement.
+    pub(super) last_awake: Option<Time>,
     /// Whether the current pull has brought something that the neighbours may lack.
     pub(super) has_news: bool,
     /// A member that may know subscribers whose records this peer has failed to get.
-    pub(super) failed: Option<Public>,
+    pub(super) failed: Option<Source>,
+}
+
+/// The digest in a member's last notice, and this peer's at that time.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Digests {
+    pub(super) remote: u64,
+    pub(super) own: u64,
 }
 
 /// A member that can be asked.
@@ -69,9 +78,9 @@ impl Pulls {
         ![NO_RECORDS, own].contains(&source.digest) && !self.pulled.contains(&source.digest)
     }
 
-    /// Returns whether that holds for a member that is being asked, or will be.
-    pub(super) fn expects_news(&self, own: u64) -> bool {
+    /// Returns such a member among those that are being asked, or will be.
+    pub(super) fn pending_news(&self, own: u64) -> Option<Source> {
         let current = self.current.iter().map(|it| &it.source);
-        (current.chain(self.candidates.values())).any(|it| self.is_new(*it, own))
+        (current.chain(self.candidates.values()).copied()).find(|it| self.is_new(*it, own))
     }
 }

@@ -85,7 +85,8 @@ impl Mail {
         };
         cx.save((Contacts::ROW, row), contact.save());
         self.contacts.known.insert(peer, contact);
-        self.set_sighting(peer, Sighting::default(), cx);
+        let sighting = path.map_or(Sighting::UNKNOWN, |_| Sighting::default());
+        self.set_sighting(peer, sighting, cx);
         if let Some(stranger) = stranger.filter(|it| it.has_sent_message) {
             // The peer's retransmissions have backed off. An announcement resumes them.
             self.announce_on(stranger.is_private, false, cx);

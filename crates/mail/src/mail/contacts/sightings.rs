@@ -1,4 +1,4 @@
-//! Keeps the last sighting of each contact, and so its [`MemberState`].
+//! Keeps the last sighting of each contact, and so its [state](crate::member).
 
 use core::time::Duration;
 
@@ -9,22 +9,12 @@ use crate::card::Card;
 use crate::config::Config;
 use crate::keys::Public;
 use crate::mail::Mail;
-use crate::member::{LastSeen, MemberState, Sighting};
+use crate::member::{LastSeen, Sighting};
 use crate::paths::Path;
 
 impl ContactState {
-    pub(crate) fn state(&self, now: Time, config: &Config) -> MemberState {
-        if self.is_expired {
-            MemberState::Expired
-        } else if self.is_online(now, config.announce) {
-            MemberState::Present
-        } else {
-            MemberState::Away
-        }
-    }
-
     pub(crate) fn is_present(&self, now: Time, config: &Config) -> bool {
-        self.state(now, config) == MemberState::Present
+        !self.is_expired && self.is_online(now, config.announce)
     }
 
     fn save_sighting(&mut self, cx: &mut Cx<'_, Mail>) {
@@ -50,7 +40,7 @@ impl Mail {
         self.contacts.counted_until = cx.now();
         for peer in self.contacts.select(|_| true) {
             let saved = self.contacts.known[&peer].saved_last_seen;
-            let sighting = saved.map(|it| it.sighting(date)).unwrap_or_default();
+            let sighting = saved.map_or(Sighting::UNKNOWN, |it| it.sighting(date));
             self.set_sighting(peer, sighting, cx);
         }
     }
@@ -63,6 +53,7 @@ impl Mail {
             // If the timer is late, this machine was suspended.
             elapsed = elapsed.min(cx.config().announce);
         }
+        self.contacts.uptime += elapsed;
         for peer in self.contacts.select(|_| true) {
             let contact = &self.contacts.known[&peer];
             let last = contact.last_seen.sighting(date);
@@ -107,6 +98,9 @@ impl Mail {
         } else if !self.has_spare_contact(cx) {
             self.note_overflow("visitor", cx);
             return false;
+        } else {
+            // A member that has slept for long must not revive those that the others have forgotten.
+            sighting.absence = sighting.absence.max(self.contacts.uptime.min(sighting.age));
         }
         self.add_contact_via(Some(path), card, None, cx);
         self.set_sighting(peer, sighting, cx);
@@ -119,6 +113,7 @@ impl Mail {
             return;
         };
         contact.last_seen = LastSeen::new(new, date);
+        let new = contact.last_seen.sighting(date);
         contact.is_expired = is_member && new.is_expired(cx.config());
         let is_stale = |saved: LastSeen| saved.sighting(date).differs(new, cx.config());
         if is_member && contact.saved_last_seen.is_none_or(is_stale) {

@@ -66,10 +66,11 @@ impl<P: Host> Layer<'_, P> {
 
     /// Cancels the copies that still wait for expired members, and returns whether there were any.
     pub(in crate::subscriptions) fn cancel_expired_copies(&mut self, cx: &mut Cx<'_, P>) -> bool {
-        let before = self.mail.waiting();
-        for peer in (self.mail.contacts).select(|it| it.is_expired && !it.open.is_empty()) {
-            self.cancel_copies(peer, |_| false, DropReason::Lapsed, cx);
+        let mut members = self.mail.contacts.select(|it| it.is_expired);
+        members.retain(|it| self.mail.waiting_copies(*it).next().is_some());
+        for peer in &members {
+            self.cancel_copies(*peer, |_| false, DropReason::Lapsed, cx);
         }
-        self.mail.waiting() < before
+        !members.is_empty()
     }
 }

@@ -14,12 +14,11 @@ use crate::card::Card;
 use crate::envelope::Channel;
 use crate::keys::Public;
 use crate::mail::control::Control;
-use crate::member::MemberState;
 use crate::paths::Path;
 use crate::subscriptions::drops::DropReason;
 use crate::subscriptions::pulls::{NO_RECORDS, Pull, Source};
 use crate::subscriptions::records::{self, Page, Record, prefix};
-use crate::subscriptions::wire::Notice;
+use crate::subscriptions::wire::{self, Interest, MAX_LIST, Notice, Version};
 use crate::subscriptions::{Host, Layer, Timer};
 
 /// The size at which a page is full. It is halved for each retry, since one lost frame loses a page.
@@ -33,7 +32,7 @@ const PERIOD: Duration = Duration::from_secs(600);
 
 impl<P: Host> Layer<'_, P> {
     /// Returns the digest of the durable subscriptions that get copies. Their ids are random.
-    fn digest(&self) -> u64 {
+    pub(super) fn digest(&self) -> u64 {
         let others = self.state.exchanges.interests();
         let others = others.filter(|(peer, _)| self.mail.contacts.is_current(*peer));
         let all = others.map(|it| it.1).chain(self.state.own.interests());
@@ -42,18 +41,20 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns the digest for a notice. A newcomer has none yet, or every member would ask it.
     pub(super) fn stated_digest(&self) -> u64 {
-        let is_newcomer =
-            !self.state.exchanges.are_restored && self.state.pulls.next_periodic.is_none();
-        match P::passes_on_records(self) && !is_newcomer {
+        match P::passes_on_records(self) && !self.is_newcomer() {
             true => self.digest(),
             false => NO_RECORDS,
         }
     }
 
-    /// Exchanges notices with a member whose last digest differs from this peer's.
+    fn is_newcomer(&self) -> bool {
+        !self.state.exchanges.are_restored && self.state.pulls.next_periodic.is_none()
+    }
+
+    /// Exchanges notices with a member if this peer's digest has changed since their last ones.
     pub(super) fn compare_digests(&mut self, peer: Public, is_private: bool, cx: &mut Cx<'_, P>) {
-        let digest = self.state.exchanges.get(peer).and_then(|it| it.digest);
-        if digest.is_some_and(|it| it != self.digest()) {
+        let digests = self.state.exchanges.get(peer).and_then(|it| it.digests);
+        if digests.is_some_and(|it| ![it.remote, it.own].contains(&self.digest())) {
             self.send_list(peer, true, is_private, cx);
         }
     }
@@ -66,10 +67,10 @@ impl<P: Host> Layer<'_, P> {
         is_forced: bool,
         cx: &mut Cx<'_, P>,
     ) {
-        if let Some(digest) = self.state.exchanges.get(peer).and_then(|it| it.digest) {
+        if let Some(digests) = self.state.exchanges.get(peer).and_then(|it| it.digests) {
             self.state.pulls.offer(Source {
                 peer,
-                digest,
+                digest: digests.remote,
                 is_private,
                 is_forced,
             });
@@ -77,16 +78,34 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Starts the periodic pull if it is due, or if the last pull has failed.
+    /// Lets publications wait for new notices if this machine was suspended, as after a start.
+    pub(super) fn check_for_suspension(&mut self, cx: &mut Cx<'_, P>) {
+        if !self.mail.is_in_group() {
+            return;
+        }
+        let last = self.state.pulls.last_awake.replace(cx.now());
+        if last.is_some_and(|it| it + cx.config().announce * 2 < cx.now()) {
+            (self.state.exchanges.all.values_mut()).for_each(|it| it.is_current = false);
+            self.maintain_exchanges(cx);
+        }
+    }
+
+    /// Repeats a pull that has failed, and starts the periodic one if it is due.
     pub(in crate::subscriptions) fn maintain_records(&mut self, cx: &mut Cx<'_, P>) {
+        self.check_for_suspension(cx);
+        let is_present = |it: &Source| {
+            (self.mail.contacts.get(it.peer)).is_some_and(|it| it.is_present(cx.now(), cx.config()))
+        };
+        if let Some(source) = self.state.pulls.failed.filter(is_present) {
+            self.pull_from(source.peer, source.is_private, true, cx);
+        }
         let pulls = &mut self.state.pulls;
-        let is_due = pulls.next_periodic <= Some(cx.now()) || pulls.failed.is_some();
-        if !is_due || !self.mail.is_in_group() {
+        if pulls.next_periodic > Some(cx.now()) || !self.mail.is_in_group() {
             return;
         }
         pulls.pulled.clear();
         let mut members = self.mail.online_contacts(cx.now(), cx.config());
-        members.retain(|it| (self.state.exchanges.get(*it)).is_some_and(|it| it.digest.is_some()));
+        members.retain(|it| (self.state.exchanges.get(*it)).is_some_and(|it| it.digests.is_some()));
         cx.rng().shuffle(&mut members);
         if let Some(peer) = members.pop() {
             self.pull_from(peer, false, true, cx);
@@ -96,7 +115,21 @@ impl<P: Host> Layer<'_, P> {
     /// Returns whether a publication that was made at `called` has to wait for records.
     pub(in crate::subscriptions) fn awaits_records(&self, called: Time, now: Time) -> bool {
         let pulls = &self.state.pulls;
-        pulls.current.is_some() && now < called + LONGEST_WAIT && pulls.expects_news(self.digest())
+        pulls.current.is_some()
+            && now < called + LONGEST_WAIT
+            && (pulls.next_periodic.is_none() || pulls.pending_news(self.digest()).is_some())
+    }
+
+    /// Returns a member that may know subscribers whose records this peer still lacks.
+    pub(in crate::subscriptions) fn better_informed_member(&self) -> Option<Public> {
+        let pulls = &self.state.pulls;
+        let failed = pulls.failed.filter(|it| {
+            self.mail.contacts.is_current(it.peer) && pulls.is_new(*it, self.digest())
+        });
+        let pending = pulls
+            .current
+            .and_then(|_| pulls.pending_news(self.digest()));
+        failed.or(pending).map(|it| it.peer)
     }
 
     fn pull_next(&mut self, cx: &mut Cx<'_, P>) {
@@ -111,8 +144,10 @@ impl<P: Host> Layer<'_, P> {
                 tries: 0,
                 is_whole: true,
             };
-            // No path may carry the request to a member beyond the border of a federation.
-            if !self.request_page(pull, cx) {
+            // A neighbour's queue may be full, but no request crosses the border of a federation.
+            let is_direct = (self.mail.contacts.get(source.peer))
+                .is_some_and(|it| it.is_heard_directly(cx.now(), cx.config().announce));
+            if !self.request_page(pull, cx) && !is_direct {
                 self.state.pulls.current = None;
             }
         }
@@ -150,7 +185,7 @@ impl<P: Host> Layer<'_, P> {
             if pull.tries < TRIES {
                 self.request_page(pull, cx);
             } else if self.state.pulls.is_new(pull.source, self.digest()) {
-                self.state.pulls.failed = Some(pull.source.peer);
+                self.state.pulls.failed = Some(pull.source);
             }
             self.pull_next(cx);
         }
@@ -162,8 +197,12 @@ impl<P: Host> Layer<'_, P> {
             return;
         };
         if !page.is_reply {
-            let reply = self.reply_to(control.from, &page, cx);
-            self.send_page(control.from, &reply, cx.config().is_private(path), cx);
+            // A newcomer answers the retry, when it has the records that it is pulling itself.
+            if !self.is_newcomer() || self.state.pulls.pending_news(self.digest()).is_none() {
+                let is_private = cx.config().is_private(path);
+                let reply = self.reply_to(control.from, is_private, &page, cx);
+                self.send_page(control.from, &reply, is_private, cx);
+            }
             return;
         }
         let is_asked = |it: &Pull| (it.source.peer, it.id) == (control.from, page.id);
@@ -191,8 +230,14 @@ impl<P: Host> Layer<'_, P> {
     fn finish_pull(&mut self, pull: Pull, cx: &mut Cx<'_, P>) {
         let pulls = &mut self.state.pulls;
         pulls.current = None;
-        pulls.pulled.insert(pull.source.digest);
-        pulls.failed = (!pull.is_whole).then_some(pull.source.peer);
+        if pull.is_whole {
+            pulls.pulled.insert(pull.source.digest);
+            // By the next periodic pull, the others know what a member that has gone could tell.
+            let is_periodic = pulls.next_periodic.is_some_and(|it| it <= cx.now());
+            (pulls.failed).take_if(|it| is_periodic || it.peer == pull.source.peer);
+        } else {
+            pulls.failed = Some(pull.source);
+        }
         if pulls.next_periodic <= Some(cx.now()) {
             pulls.next_periodic = Some(cx.now() + PERIOD.min(cx.config().life / 8));
         }
@@ -206,7 +251,13 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns the records that tell `asker` something new.
-    fn reply_to(&mut self, asker: Public, request: &Page, cx: &mut Cx<'_, P>) -> Page {
+    fn reply_to(
+        &mut self,
+        asker: Public,
+        is_private: bool,
+        request: &Page,
+        cx: &mut Cx<'_, P>,
+    ) -> Page {
         let reply = Page {
             is_reply: true,
             range: request.range.clone(),
@@ -216,26 +267,22 @@ impl<P: Host> Layer<'_, P> {
         if !P::passes_on_records(self) {
             return reply;
         }
-        let (now, config) = (cx.now(), cx.config());
+        let config = cx.config();
         self.fill_page(reply, cx, |layer, member, mut record| {
             let contact = layer.mail.contacts.get(member)?;
-            let signed = (layer.state.exchanges.get(member)).filter(|it| it.signature.is_some());
             let is_wanted = match request.records.get(&prefix(member)) {
                 Some(known) => {
                     let merged = known.sighting.merge(record.sighting, config);
-                    signed.is_some_and(|it| it.version > known.notice.version)
+                    record.notice.version > known.notice.version
                         || merged.differs(known.sighting, config)
                 }
-                None => {
-                    contact.state(now, config) != MemberState::Expired
-                        && (contact.is_subscriber || request.wants_all)
-                }
+                None => !contact.is_expired && (contact.is_subscriber || request.wants_all),
             };
             if !is_wanted || member == asker || contact.is_former_member {
                 return None;
             }
-            record.card = contact.card_to_forward(false).bytes().clone();
-            if let Some(exchange) = signed {
+            record.card = contact.card_to_forward(is_private).bytes().clone();
+            if let Some(exchange) = layer.state.exchanges.get(member) {
                 record.notice = records::durable_part(exchange.version, exchange.list.iter());
                 record.notice.signature = exchange.signature;
             }
@@ -298,6 +345,8 @@ impl<P: Host> Layer<'_, P> {
         }
         if let Some(notice) = signed {
             self.learn_durable_part(peer, notice, cx);
+        } else if record.notice.signature.is_none() {
+            self.learn_unsigned(peer, record.notice, cx);
         }
         if was_current != self.mail.contacts.is_current(peer) {
             self.state.exchanges.revision += 1;
@@ -306,8 +355,28 @@ impl<P: Host> Layer<'_, P> {
                 self.skip_query(peer, cx.now());
             }
         }
-        self.maintain_exchange(peer, cx);
+        match cx.config().is_private(path) && cx.config().has_plain() {
+            // The query would be a plain frame that mirrors a private one.
+            true => self.maintain_session(peer, cx),
+            false => self.maintain_exchange(peer, cx),
+        }
         true
+    }
+
+    /// Adds the durable subscriptions of a member of version 0.1.4. Without its signature, a list
+    /// can neither end a subscription nor outrank the owner's.
+    fn learn_unsigned(&mut self, peer: Public, notice: Notice, cx: &mut Cx<'_, P>) {
+        let exchange = self.state.exchanges.entry(peer);
+        if exchange.signature.is_some() || notice.version <= exchange.version {
+            return;
+        }
+        let is_new = |it: &Interest| it.is_durable && exchange.interest(it.id).is_none();
+        let mut list = exchange.list.clone();
+        list.extend(notice.list.into_iter().flatten().filter(is_new));
+        let version = exchange.version.max((0, 1));
+        if (&list, version) != (&exchange.list, exchange.version) {
+            self.replace_list(peer, list, version, cx);
+        }
     }
 
     /// Replaces a member's durable subscriptions by later ones. Only their owner says which are open.
@@ -320,10 +389,26 @@ impl<P: Host> Layer<'_, P> {
             interest.is_open = exchange.interest(interest.id).is_some_and(|it| it.is_open);
         }
         list.extend(exchange.non_durable().cloned());
-        list.sort_by_key(|it| it.id);
-        self.state.pulls.has_news |= list != exchange.list;
-        (exchange.list, exchange.version) = (list, notice.version);
         exchange.signature = notice.signature;
+        self.replace_list(peer, list, notice.version, cx);
+    }
+
+    /// Saves a list that stands until its owner is next heard.
+    fn replace_list(
+        &mut self,
+        peer: Public,
+        mut list: Vec<Interest>,
+        version: Version,
+        cx: &mut Cx<'_, P>,
+    ) {
+        // It combines two lists, and a longer one could not be read back.
+        while wire::size(&list) > MAX_LIST {
+            list.pop();
+        }
+        list.sort_by_key(|it| it.id);
+        let exchange = self.state.exchanges.entry(peer);
+        self.state.pulls.has_news |= list != exchange.list;
+        (exchange.list, exchange.version) = (list, version);
         (exchange.is_partial, exchange.is_current) = (true, false);
         exchange.save(peer, cx);
         self.state.exchanges.revision += 1;
