@@ -30,11 +30,11 @@ ON_A_LAN = [
     "reference/sharing.md",
     "reference/transports.md",
 ]
-TWO_HOMES = """
-target=$1; . "$2"
-dht 4; home sender 1; home receiver 2
-export sender receiver
-"${@:3}"
+TWO_HOMES = f"""
+target=$1; . "$2"; shift 2
+dht 4; home sender 1; home receiver 2; machine relay; online relay {two_computers.RELAY}
+export sender receiver relay
+"$@"
 """
 
 

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from guide import GuideReader, is_shown
+from guide import GuideReader
 
 ROLES = {
     "sender": r"peerglass (share|collect)",
@@ -35,13 +35,13 @@ TOKENS = {
 VARYING = "|".join(
     [
         *TOKENS.values(),
-        r"(192\.168\.1|203\.0\.113)\.\d(:\d+)?",
+        r"192\.168\.1\.\d|203\.0\.113\.7:\d+",
+        r"(?<=the code )\d+",
         r"(?<=peer …)\w+",
         r"[\d.]+(?= s \(| MiB/s| MiB of it| servers)",
     ]
 )
-# The bridge of beds/ipfs/bed.sh.
-RELAY = {"relay.example.org": "11.0.0.1"}
+RELAY = "21.3.0.1"
 ESCAPE = re.compile(r"\x1b\[[\d;?]*[A-Za-z]|\r")
 
 
@@ -59,7 +59,7 @@ class Server(NamedTuple):
         deadline = time.monotonic() + 60
         while True:
             is_over = self.process.poll() is not None or time.monotonic() > deadline
-            if (found := is_shown(f"…{text}…", self.output())) or is_over:
+            if (found := contains(self.output(), text)) or is_over:
                 return found
             time.sleep(0.1)
 
@@ -67,7 +67,7 @@ class Server(NamedTuple):
 class TwoComputers(GuideReader):
     def __init__(self, folder: Path, steps: dict[str, list[str]]) -> None:
         super().__init__(folder / "sender")
-        self.steps, self.tokens = dict(steps), dict(RELAY)
+        self.steps, self.tokens = dict(steps), {"relay.example.org": RELAY}
         self.serving: list[Server] = []
         for name in ROLES:
             (folder / name).mkdir(exist_ok=True)
@@ -110,7 +110,8 @@ class TwoComputers(GuideReader):
         server = Server(command, shown, self.enter_context(self.shell(script)), log)
         self.callback(server.process.kill)
         self.serving.append(server)
-        server.prints("Ctrl-C")
+        # As in guide.py, a command may fail only if the page shows some of its output.
+        assert server.prints("Ctrl-C") or shown.strip("…\n"), server.output()
         self.note_tokens(server.output())
 
     def run(self, commands: str) -> str:
@@ -129,6 +130,15 @@ class TwoComputers(GuideReader):
         if process := os.environ.get(self.folder.name):
             script = f'exec nsenter -n -t {process} sh -ec {shlex.quote(script)} "$0"'
         return super().shell(f'export XDG_DATA_HOME="$PWD.data"\n{script}', *rest)
+
+
+def contains(output: str, shown: str) -> bool:
+    """A regular expression would backtrack for minutes over a server's progress bars."""
+    for part in filter(None, map(str.strip, shown.split("…"))):
+        _, found, output = output.partition(part)
+        if not found:
+            return False
+    return True
 
 
 def in_terminal(command: str) -> str:
