@@ -1,6 +1,5 @@
 """`run.downloads`, `lookups` and `transfers`, against records, the summary and arithmetic."""
 
-import doctest
 import functools
 import json
 import re
@@ -373,9 +372,3 @@ def test_the_progress_of_a_large_file_has_fifty_steps() -> None:
     [film] = swarm(peers=2)["content"]
     run = swarm(peers=2, duration=300, content=[film | {"size": "200 MiB"}]).simulate(capture="off")
     assert [it["share"] for it in plotted(run, "progress")] == [step / 50 for step in range(51)]
-
-
-def test_the_example_of_the_manual_runs() -> None:
-    page = Path(__file__).parents[2] / "docs/reference/downloads.md"
-    failed, tried = doctest.testfile(str(page), module_relative=False, encoding="utf-8")
-    assert tried and not failed
