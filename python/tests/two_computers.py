@@ -110,8 +110,9 @@ class TwoComputers(GuideReader):
         server = Server(command, shown, self.enter_context(self.shell(script)), log)
         self.callback(server.process.kill)
         self.serving.append(server)
+        ready = "the share ends when" if "--once" in command else "Ctrl-C"
         # As in guide.py, a command may fail only if the page shows some of its output.
-        assert server.prints("Ctrl-C") or shown.strip("…\n"), server.output()
+        assert server.prints(ready) or shown.strip("…\n"), server.output()
         self.note_tokens(server.output())
 
     def run(self, commands: str) -> str:
