@@ -22,6 +22,7 @@ use peerglass_core::{Cx, Time};
 
 use crate::Chat;
 use crate::history::{CLOCK, Entry, What};
+use crate::interface::Event;
 use crate::message::{Kind, Message};
 use crate::people::{Sender, Who};
 use crate::roster::{Group, WROTE, digest, join};
@@ -184,8 +185,8 @@ impl Chat {
             return Self::refuse(why, cx);
         }
         if group.members.iter().all(|who| self.roster.is_blocked(who)) {
-            let why = format!("no one in {id} would read this: GROUP lists its members");
-            return Self::refuse(why, cx);
+            let why = format!("no one else in {id} reads this: GROUP lists its members");
+            cx.emit(Event::Warning(why));
         }
         let members: Vec<Who> = group.members.iter().cloned().collect();
         let draft = Message::new(Kind::GroupMessage)

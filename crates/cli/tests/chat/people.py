@@ -125,9 +125,8 @@ def talk(home: Path) -> None:
     said = bob.wait("said", text="hi: are you there?")
     assert said["from"] == "alice" and said["signed"] and said["sealed"], said
     alice.wait("delivery", to="bob", state="delivered")
-    bob.type("DM alice")
-    bob.type("yes")
-    alice.wait("said", text="yes")
+    bob.type("yes, and alone")
+    alice.wait("said", text="yes, and alone")
     bob.quit()
     alice.wait("gone", who="bob")
     alice.quit()
@@ -206,7 +205,7 @@ def folders(home: Path) -> None:
         alice.wait("file", state="stored")
     assert not list(home.glob("*/chat/*/state.transfers/*")), "nothing is served any more"
     alice.type("my pin is 1234")
-    assert "to whom?" in alice.wait("refused")["why"], "no conversation is open"
+    assert "to whom?" in alice.wait("refused")["why"], "bob has not written to her"
     (home / "note").write_bytes(content)
     alice.type("SEND FILE note bob")
     alice.type(f"DECLINE {alice.wait('file', state='offered', name='note')['entry']}")
@@ -307,6 +306,10 @@ def terminal(home: Path) -> None:
         bob.type("DM alice loud")
         assert "\a" not in alice.expect("bob posts: quiet")
         assert re.search(r"\a[-\d ]+:\d\d bob: loud", alice.expect("bob: loud"))
+        alice.type("an answer\r", after="> ")
+        alice.expect("that line was not sent")
+        alice.type("\x1b[A, repeated\r", after="bob> ")
+        assert bob.wait("said", **{"from": "alice"})["text"] == "an answer, repeated"
 
 
 def others(home: Path) -> None:

@@ -46,6 +46,8 @@ def offline(home: Path) -> None:
             ("alice", "second"),
         ]
         assert all(it["signed"] and it["sealed"] for it in said), said
+        bob.type("not for carol, who only forwarded them")
+        assert "to whom?" in bob.wait("refused")["why"]
         bob.type("DM alice third")
         bob.wait("delivery", to="alice", held_by="carol")
         bob.kill()

@@ -4,6 +4,7 @@ Runs as root of a network namespace without a way out.
 """
 
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -19,12 +20,13 @@ def endings(home: Path) -> None:
     lines = "".join(f"DM bob {number}\n" for number in range(5))
     events = run(home, *flags, line=f"{lines}QUIT\nDM bob too late\n")
     assert sum(event.get("state") == "delivered" for event in events) == 5, events
-    run(home, *flags, line="DM nobody\nQUIT\n", code=1)
+    run(home, *flags, line="DM nobody hi\nDM bob hi\nQUIT\n", code=1)
 
     unread, output = os.pipe()
     os.close(unread)
     command = [PROGRAM, "chat", *flags]
     assert subprocess.run(command, input=b"DM bob hi\n", stdout=output, cwd=home).returncode == 1
+    assert subprocess.run(command, input=b"LIST\nQUIT\n", stdout=output, cwd=home).returncode == 0
 
     names = ("content", "declined", "inline", "waiting")
     content, declined, inline, waiting = scripts = [Person(name, home) for name in names]
@@ -60,11 +62,11 @@ def recipients(home: Path) -> None:
     bob.type("PROFILE NAME The Boss")
     bob.type("DM alice a question")
     alice.wait("said", text="a question")
-    alice.type("an answer")
+    alice.type("DM\ncarl\nfor carl alone")
+    assert "carl" in alice.wait("refused")["why"]
     assert "to whom?" in alice.wait("refused")["why"]
     alice.type("DM bob\nDM carl\npost it to me")
     assert "carl" in alice.wait("refused")["why"]
-    assert "nothing was sent" in alice.wait("refused")["why"]
 
     (home / "my note").write_text("hi")
     alice.type("SEND FILE my note The Boss\n/msg The Boss\nSEND FILE my\\ note")
@@ -82,5 +84,42 @@ def recipients(home: Path) -> None:
     assert [it["text"] for it in entries if it["what"] != "deed"] == ["a question"], entries
 
 
+def released(home: Path) -> None:
+    """What scripts did with 0.1.4, where all of their messages arrived."""
+    alice, retrying = Person("alice", home), Person("retrying", home)
+    alice.type("DM bob\nLIST")
+    alice.wait("people")
+    for line in ("ACCEPT", "DM bob at last"):
+        retrying.type(line)
+        retrying.wait("refused")
+    bob = Person("bob", home)
+    for script in (alice, retrying):
+        script.wait("here", who="bob")
+    retrying.type("DM bob at last")
+    bob.wait("said", text="at last")
+    retrying.quit()
+    alice.type("named early")
+    bob.wait("said", text="named early")
+
+    alice.type("GROUP tea\nGROUP CREATE tea bob\nwelcome")
+    bob.wait("said", what="group", text="welcome")
+    alice.type("GROUP REMOVE tea bob\na note")
+    alice.wait("said", text="a note")
+    alice.type("DM bob\nto the old key")
+    entry = alice.wait("said", text="to the old key")["entry"]
+    alice.wait("delivery", entry=entry, state="delivered")
+
+    bob.quit()
+    alice.wait("gone", who="bob")
+    shutil.rmtree(home / "bob")
+    bob.start()
+    alice.type(f"TRUST bob#{alice.wait('here')['fingerprint']}\nto the new key")
+    bob.wait("said", text="to the new key")
+    assert alice.process.stdin
+    alice.process.stdin.close()
+    assert alice.process.wait(LIMIT) == 0
+    assert any("no one else in tea" in event.get("why", "") for event in alice.heard)
+
+
 if __name__ == "__main__":
-    main({"endings": endings, "recipients": recipients}[sys.argv[2]])
+    main({"endings": endings, "recipients": recipients, "released": released}[sys.argv[2]])

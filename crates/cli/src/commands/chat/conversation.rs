@@ -2,6 +2,7 @@
 
 mod addressee;
 mod ending;
+mod refusals;
 mod remote;
 
 use std::collections::BTreeSet;
@@ -20,6 +21,7 @@ use tokio::time::{Instant, sleep_until};
 
 use self::addressee::Addressee;
 use self::ending::{Ending, Unfinished};
+use self::refusals::Refusals;
 use super::deliveries::{self, Deliveries};
 use super::messenger::{Messenger, Report};
 use super::question::Question;
@@ -29,7 +31,7 @@ use super::status::Status;
 use super::transports::Transports;
 use super::typed::{self, ParsedLine, Target};
 use super::{DISCOVERY_TIME, MESH_DISCOVERY_TIME, paste, show};
-use crate::failure::{Failure, While};
+use crate::failure::{Code, Failure, While};
 
 pub(super) struct Conversation {
     messenger: Messenger,
@@ -45,7 +47,10 @@ pub(super) struct Conversation {
     question: Option<(Question, Option<Addressee>)>,
     /// The users who are online.
     online: BTreeSet<String>,
+    /// The author of the last direct message, if only that user was online at the time.
+    last_author: Option<Addressee>,
     deliveries: Deliveries,
+    refusals: Refusals,
     unfinished: Unfinished,
     /// Set once no more lines are read, with the time until which pending messages are awaited.
     ending: Option<(Ending, Instant)>,
@@ -66,7 +71,9 @@ impl Conversation {
             open: None,
             question: None,
             online: BTreeSet::new(),
+            last_author: None,
             deliveries: Deliveries::default(),
+            refusals: Refusals::default(),
             unfinished: Unfinished::default(),
             ending: None,
         }
@@ -156,6 +163,20 @@ impl Conversation {
         self.ending = Some((ending, Instant::now() + ending.timeout()));
     }
 
+    /// Takes all reports that are ready. The inner error is a closed output, which stops no report
+    /// from being counted.
+    async fn show_reports(&mut self) -> Result<Result<(), Failure>, Failure> {
+        let mut shown = Ok(());
+        while self.messenger.has_reports() {
+            let report = self.messenger.next().await?;
+            match self.show_report(report) {
+                Err(failure) if failure.code() == Code::Unheard => shown = Err(failure),
+                other => other?,
+            }
+        }
+        Ok(shown)
+    }
+
     fn show_report(&mut self, report: Report) -> Result<(), Failure> {
         match report {
             Report::Notice(notice) => self.show_notice(&notice),
@@ -182,6 +203,7 @@ impl Conversation {
             self.update_completions();
         }
         match notice {
+            Notice::Event(Event::Refused { .. }) => self.refusals.count += 1,
             Notice::Event(Event::Here(contact)) => {
                 self.online.insert(contact.label.clone());
             }
@@ -189,6 +211,7 @@ impl Conversation {
                 self.online.remove(&contact.label);
             }
             Notice::Event(Event::Said { entry, .. }) if entry.from.is_some() => {
+                self.note_author(entry);
                 let number = entry.number;
                 return shown.and_then(|()| self.submit(Command::Shown { number }));
             }
@@ -222,13 +245,14 @@ impl Conversation {
 
     /// Executes one line, or several pasted lines.
     async fn execute_input(&mut self, input: &str) -> Result<(), Failure> {
+        self.bind_pending();
         let all = self.answer(input).unwrap_or_else(|| {
             let typed = paste::read(input, self.open.is_some());
             recipient::complete(typed, |name| self.messenger.identify(name))
         });
         for typed in all {
             if self.ending.is_none() {
-                self.execute(typed).await?;
+                self.execute_and_count(typed).await?;
             }
         }
         self.close_if_stale();
@@ -236,6 +260,17 @@ impl Conversation {
             completion.expect_answer(self.question.is_some());
         }
         Ok(())
+    }
+
+    /// Executes a line, and records whether it was refused. The messenger's refusals do not name
+    /// their line, so its reports are taken both before and after.
+    async fn execute_and_count(&mut self, typed: ParsedLine) -> Result<(), Failure> {
+        let earlier = self.show_reports().await?;
+        let attempt = self.refusals.begin(&self.prompt(), &typed);
+        self.execute(typed).await?;
+        let shown = self.show_reports().await?;
+        self.refusals.finish(attempt);
+        earlier.and(shown)
     }
 
     async fn execute(&mut self, typed: ParsedLine) -> Result<(), Failure> {
@@ -246,6 +281,7 @@ impl Conversation {
             }) if redact::has_secret(&name) => {
                 self.refuse("this name contains a secret, and other users would see it")?;
             }
+            ParsedLine::Submit(Command::Trust { whom }) => self.trust(whom)?,
             ParsedLine::Submit(command) => self.submit(command)?,
             ParsedLine::Open(target) => self.open(target)?,
             ParsedLine::Close => {
@@ -269,8 +305,8 @@ impl Conversation {
             ParsedLine::Help if is_mesh => self.say(typed::MESH_HELP)?,
             ParsedLine::Help => self.say(typed::HELP)?,
             ParsedLine::Usage(how) => self.refuse(how)?,
-            ParsedLine::Quit if self.screen.has_prompt() => self.end(Ending::Quit),
-            ParsedLine::Quit => self.end(Ending::Input),
+            ParsedLine::Quit if self.screen.has_prompt() => self.end(Ending::UserQuit),
+            ParsedLine::Quit => self.end(Ending::ScriptQuit),
             ParsedLine::Nothing => {}
         }
         Ok(())
@@ -356,7 +392,7 @@ impl Conversation {
     }
 
     fn refuse(&mut self, why: &str) -> Result<(), Failure> {
-        self.unfinished.refused_lines += 1;
+        self.refusals.count += 1;
         let why = why.to_owned();
         self.show(&Notice::Event(Event::Refused { why }))
     }

@@ -8,8 +8,11 @@ use peerglass_net::chat::Lan;
 use tokio::time::timeout;
 
 use super::Conversation;
+use super::refusals::may_send;
 use crate::commands::chat::messenger::Messenger;
+use crate::commands::chat::paste;
 use crate::commands::chat::screen::Keyboard;
+use crate::commands::chat::typed::ParsedLine;
 use crate::failure::{Code, Failure};
 use crate::output::count;
 
@@ -17,31 +20,32 @@ use crate::output::count;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The same time for a user who has typed `QUIT`, and waits for the shell.
 const QUIT_TIMEOUT: Duration = Duration::from_secs(2);
-/// The time that the reading thread gets to produce a line that is already in the input.
+/// The time that the reading thread gets to produce the lines that are already in the input.
 const UNREAD_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The reason why no more lines are read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ending {
-    /// The input has ended, or a script has sent `QUIT`.
+    /// The input has ended.
     Input,
+    /// A script has sent `QUIT`.
+    ScriptQuit,
     /// A user has typed `QUIT` at the prompt.
-    Quit,
+    UserQuit,
 }
 
 impl Ending {
     pub(super) fn timeout(self) -> Duration {
         match self {
-            Self::Input => DRAIN_TIMEOUT,
-            Self::Quit => QUIT_TIMEOUT,
+            Self::Input | Self::ScriptQuit => DRAIN_TIMEOUT,
+            Self::UserQuit => QUIT_TIMEOUT,
         }
     }
 }
 
-/// What this run has failed to do so far, besides the messages that `Deliveries` tracks.
+/// What this run has failed to do so far, besides what `Deliveries` and `Refusals` track.
 #[derive(Default)]
 pub(super) struct Unfinished {
-    pub(super) refused_lines: u64,
     /// The number of this run's first own entry. Offers of earlier runs do not count.
     first_entry: Option<u64>,
     /// The entry numbers of the offered files that have neither arrived nor failed.
@@ -66,7 +70,6 @@ impl Unfinished {
 
     pub(super) fn record(&mut self, event: &Event, messenger: &Messenger) {
         match event {
-            Event::Refused { .. } => self.refused_lines += 1,
             Event::Here(_) => self.unheard_posts = 0,
             Event::Said { entry, .. } if entry.from.is_none() => {
                 self.first_entry.get_or_insert(entry.number);
@@ -104,26 +107,30 @@ impl Conversation {
     ) -> Result<(), Failure> {
         ignore_closed_output(ended)?;
         // The results of the last lines may not have been counted yet.
-        while self.messenger.has_reports() {
-            let report = self.messenger.next().await?;
-            ignore_closed_output(self.show_report(report))?;
-        }
+        ignore_closed_output(self.show_reports().await?)?;
         let mut problems = self.undelivered();
         let ending = self.ending.map(|(ending, _)| ending);
         if self.screen.has_prompt() && ending != Some(Ending::Input) {
             return problems.into_iter().try_for_each(|why| self.warn(why));
         }
-        if self.unfinished.refused_lines > 0 {
-            problems.insert(
-                0,
-                format!("{} refused", count(self.unfinished.refused_lines, "line")),
-            );
+        // Scripts for 0.1.4 rely on success after `QUIT` or a signal if their messages arrived.
+        let is_strict = ending == Some(Ending::Input);
+        let refused = if is_strict {
+            self.refusals.count
+        } else {
+            self.refusals.losses()
+        };
+        if refused > 0 {
+            problems.insert(0, format!("{} refused", count(refused, "line")));
+        }
+        if is_strict && self.awaits_invitation {
+            problems.push("the invitation is not ready: keep the input open for longer".to_owned());
         }
         if self.question.is_some() {
             problems.push("the input ended before the text of a message".to_owned());
         }
         if ending.is_none()
-            && let Ok(Some(_)) = timeout(UNREAD_TIMEOUT, keyboard.line(String::new())).await
+            && timeout(UNREAD_TIMEOUT, has_unread_message(keyboard)).await == Ok(true)
         {
             problems.push("the chat was stopped before it had read all lines".to_owned());
         }
@@ -151,9 +158,6 @@ impl Conversation {
                 count(self.unfinished.failed_files, "file")
             ));
         }
-        if self.awaits_invitation {
-            problems.push("the invitation is not ready: keep the input open for longer".to_owned());
-        }
         if self.unfinished.unheard_posts > 0 {
             problems.push(format!(
                 "no one was in range for {}",
@@ -172,6 +176,19 @@ impl Conversation {
         }
         problems
     }
+}
+
+/// Reads the rest of a script, and returns whether it may have sent anything.
+async fn has_unread_message(keyboard: &mut Keyboard) -> bool {
+    while let Some(line) = keyboard.line(String::new()).await {
+        // In a conversation, more lines count as text than outside it.
+        match line.map(|line| paste::read(&line, true)).as_deref() {
+            Ok([ParsedLine::Quit]) => break,
+            Ok(lines) if !lines.iter().any(may_send) => {}
+            _ => return true,
+        }
+    }
+    false
 }
 
 /// A closed standard output (`| head`) has the exit code 0, which must not hide a lost message.
