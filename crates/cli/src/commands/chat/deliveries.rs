@@ -66,7 +66,8 @@ impl Deliveries {
     pub(super) fn update(&mut self, number: u64, to: &str, delivery: Delivery) -> Option<String> {
         let Some(message) = self.messages.get_mut(&number) else {
             // The message was sent in an earlier run.
-            return Some(format!("  {} {}", state_label(delivery), one_line(to)));
+            let text = format!("  {} {}", state_label(delivery), one_line(to));
+            return (delivery != Delivery::Sent).then_some(text);
         };
         message.states.insert(to.to_owned(), delivery);
         match delivery {
@@ -210,6 +211,14 @@ mod tests {
         let done = all.update(1, "bob", Delivery::Delivered);
         assert_eq!(done.as_deref(), Some("  delivered to bob"));
         assert_eq!((all.due(), all.undelivered()), (None, 0));
+    }
+
+    #[test]
+    fn a_fast_delivery_of_an_earlier_run_is_one_line_too() {
+        let mut all = Deliveries::default();
+        assert_eq!(all.update(1, "bob", Delivery::Sent), None);
+        let done = all.update(1, "bob", Delivery::Delivered);
+        assert_eq!(done.as_deref(), Some("  delivered to bob"));
     }
 
     #[test]
