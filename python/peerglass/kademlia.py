@@ -12,10 +12,11 @@ of distance, and finds the peers closest to a key by asking ever closer ones. Ov
 | any | the reason for its failure, as text |
 """
 
-from collections.abc import Sized
+from collections.abc import Iterable, Sized
 from contextlib import suppress
 from dataclasses import dataclass, field
 from numbers import Integral
+from random import Random
 from typing import Any, NamedTuple, TypeVar
 
 from peerglass._native import Context, Peer, PeerglassError
@@ -116,6 +117,14 @@ def decided(method: str, choice: object, options: list[T]) -> T:
     return next(option for option in options if option == choice)
 
 
+def _shuffled(peers: Iterable[Peer], cx: Context) -> tuple[Peer, ...]:
+    """Returns `peers` in an order that the seed decides, so that low numbers gain nothing."""
+    ordered = sorted(peers, key=int)
+    if len(ordered) > 1:
+        Random(cx.random()).shuffle(ordered)
+    return tuple(ordered)
+
+
 class Kademlia(Protocol):
     """A peer of a distributed hash table (docs/network.md)."""
 
@@ -195,7 +204,7 @@ class Kademlia(Protocol):
                 pass
             case Find(number, key):
                 closer = sorted(self.keys, key=lambda peer: self.keys[peer] ^ key)[: self.k]
-                providers = tuple(sorted(self.providers.get(key, ())))
+                providers = _shuffled(self.providers.get(key, ()), cx)
                 cx.send(sender, Found(number, tuple(closer), self.values.get(key), providers))
             case Store(number, key, None):
                 self.providers.setdefault(key, set()).add(sender)

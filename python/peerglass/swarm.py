@@ -23,7 +23,7 @@ from typing import Any
 
 from peerglass._native import Context, Peer
 from peerglass._pipeline import PROBE_SIZE, Requests, Uploads
-from peerglass.kademlia import Found, Kademlia, Lookup, are_numbers, decided
+from peerglass.kademlia import Found, Kademlia, Lookup, _shuffled, are_numbers, decided
 from peerglass.protocol import message
 from peerglass.show import Show
 
@@ -273,7 +273,7 @@ class Swarm(Kademlia):
     def search(self, file: File, cx: Context) -> None:
         """Looks up the providers of `file`, to meet them."""
         # We may be the only peer that stores the provider record.
-        self.meet(file, tuple(sorted(self.providers.get(file.key, ()))), cx)
+        self.meet(file, _shuffled(self.providers.get(file.key, ()), cx), cx)
         self.look_up("find providers", file.key, None, cx)
 
     def _look_for_sources(self, file: File, cx: Context) -> None:
