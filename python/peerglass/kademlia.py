@@ -162,6 +162,7 @@ class Kademlia(Protocol):
             raise PeerglassError(f"`id_bits` is {self.id_bits!r}: use an integer from 1 to {BITS}")
         self.key = cx.key(cx.me)
         self.bootstrap: list[Peer] = []
+        self._entry: list[Peer] = []  # the peers of the command `join`, until one has answered
         self.keys: dict[Peer, int] = {}  # of all contacts
         self.buckets: dict[int, list[Peer]] = {}  # by the bits that they share with our id
         self.values: dict[int, Versioned] = {}
@@ -177,7 +178,7 @@ class Kademlia(Protocol):
     def on_command(self, command: Any, cx: Context) -> None:
         match command:
             case ("join", bootstrap):
-                self.bootstrap = bootstrap
+                self.bootstrap, self._entry = bootstrap, list(bootstrap)
                 self.look_up("join", self.key, None, cx)
             case ("lookup" | "get" as job, key) if hasattr(key, "__index__"):
                 self.look_up(job, key, cx.ask, cx, self.values.get(key))
@@ -283,7 +284,9 @@ class Kademlia(Protocol):
         self.operations += 1
         lookup = self.lookups[self.operations] = Lookup(self.operations, job, key, ask, value)
         is_isolated = self.rejoin_delay or not self.keys
-        for peer in [*self.keys, *(self.bootstrap if is_isolated else ())]:
+        known = [*self.keys, *(self.bootstrap if is_isolated else ())]
+        # Peers that have joined through us would answer too, but form an island with us.
+        for peer in self._entry if job == "join" and self._entry else known:
             self.consider(lookup, peer, 1, cx)
         self.advance(lookup, "begin", cx, job=job, key=key)
 
@@ -308,7 +311,8 @@ class Kademlia(Protocol):
         lookup.states[peer] = FAILED
         self.forget(peer)
         if peer not in self.bootstrap:  # the way back in, if we are the one that is cut off
-            self.bootstrap = [*self.bootstrap[1 - self.k :], peer]
+            first, later = self.bootstrap[: self.k], [*self.bootstrap[self.k :], peer]
+            self.bootstrap = first + later[-self.k :]
         self.advance(lookup, why, cx, peer=peer)
 
     def closest(self, lookup: Lookup) -> list[Peer]:
@@ -354,8 +358,10 @@ class Kademlia(Protocol):
         self.trace(lookup, "done", closest, cx, job=lookup.job, **result)
         if not closest and (lookup.job == "join" or not self.keys):
             self.rejoin_later(cx)
+            if self.keys:  # Those who have found us may know the network.
+                self.look_up("refresh", self.key, None, cx)
         elif lookup.job == "join":
-            self.rejoin_delay = 0.0
+            self.rejoin_delay, self._entry = 0.0, []
         if lookup.job == "join":
             cx.emit("joined", contacts=len(self.keys))
             # Refreshes the buckets beyond the closest contact.

@@ -1,11 +1,14 @@
 """Peers recover from isolation and restarts, built in and in Python (docs/network.md)."""
 
 import itertools
+import random
 from pathlib import Path
 from typing import Any
 
 import peerglass as pg
 import pytest
+from generated import seeds
+from sizes import sized
 
 BUILT_IN = pg.Scenario(
     peers=12, duration=900, join={"within": 2}, network={"latency": "40 ms", "up": "8 Mbit/s"}
@@ -93,6 +96,46 @@ def test_the_first_peer_finds_the_network_after_a_restart(
     sim.inject(pg.crash(0, back=11, keep_state=keep_state))
     sim.run_for(2)
     assert len(sim.peers[0].lookup("a").wait()) == 11
+
+
+@pytest.mark.parametrize("seed", seeds(range(sized(6, 60))))
+def test_a_python_overlay_recovers_from_the_outage_of_any_peer(seed: int) -> None:
+    rng = random.Random(seed)
+    peer, start = rng.choice([0, rng.randrange(8)]), rng.uniform(0, 6)
+    start += peer  # It joins at that second.
+    end = start + rng.choice([7, 60])
+    faults = [
+        pg.partition([peer], at=start, until=end),
+        pg.crash(peer, at=start, back=end, keep_state=rng.random() < 0.5),
+        pg.freeze(peer, at=start, until=end),
+    ]
+    join: Any = {"within": 8} | rng.choice([{"bootstrap": [0]}, {"contacts": 1}, {}])
+    protocol = rng.choice([pg.Kademlia, pg.Swarm, pg.BitTorrent])
+    lab = BUILT_IN.but(protocol=protocol, peers=8, join=join, faults=[rng.choice(faults)])
+    sim = lab.start(seed)
+    sim.run_for(end + 150)
+    assert [len(it.lookup("a").wait()) for it in sim.peers] == [7] * 8
+
+
+@pytest.mark.filterwarnings("ignore:.*no peer has answered")
+def test_failed_contacts_do_not_displace_the_bootstrap_peer() -> None:
+    sim = started(PYTHON.but(join={"within": 2, "bootstrap": [0]}, kademlia={"k": 3}))
+    sim.inject(pg.partition([11]))
+    sim.inject(pg.crash(range(1, 11)))
+    for key in "abc":
+        sim.peers[11].lookup(key).wait()
+        assert 0 in sim.peers[11].state.bootstrap
+    sim.heal()
+    sim.run_for(150)
+    assert sim.peers[11].lookup("a").wait() == [0]
+
+
+def test_peers_that_join_through_a_stranded_one_form_no_island() -> None:
+    # Each peer knows only the previous one, and p3 never gets an answer from p2 before p4 joins.
+    join: Any = {"within": 8, "contacts": 1, "random": 0}
+    sim = PYTHON.but(peers=8, join=join, faults=[pg.partition([2], at=2.9, until=30)]).start(1)
+    sim.run_for(150)
+    assert [len(it.lookup("a").wait()) for it in sim.peers] == [7] * 8
 
 
 @both
