@@ -23,7 +23,7 @@ from peerglass._native import Context, Peer
 from peerglass._torrent import Part, Torrent, Wire
 from peerglass.kademlia import are_numbers, decided
 from peerglass.protocol import message
-from peerglass.swarm import Block, File, Have, Swarm
+from peerglass.swarm import Block, File, Have, Swarm, _Disconnect
 
 
 @message(delivery="stream")
@@ -82,6 +82,8 @@ class PeerWire(Swarm):
             return super().on_message(sender, message, cx)
         if type(message.file) is not int or (file := self.files.get(message.file)) is None:
             return None
+        if self._is_shut_out(file, sender, message):
+            return cx.send(sender, _Disconnect(file.key))
         wire = self._wire(file, sender, cx)
         if wire.peer not in file.neighbours:  # We have restarted, or taken it for unreachable.
             self.meet(file, (sender,), cx)
@@ -115,12 +117,6 @@ class PeerWire(Swarm):
             case _:
                 super().on_timer(timer, cx)
 
-    def on_unreachable(self, peer: Peer, cx: Context) -> None:
-        for torrent in self._torrents.values():
-            if wire := torrent.wires.pop(peer, None):
-                torrent.release(wire)
-        super().on_unreachable(peer, cx)
-
     def on_have(self, file: File, sender: Peer, have: Have, cx: Context) -> None:
         super().on_have(file, sender, have, cx)
         self._wire(file, sender, cx).is_known = True
@@ -136,6 +132,16 @@ class PeerWire(Swarm):
     def _wire(self, file: File, peer: Peer, cx: Context) -> Wire:
         wires = self._torrents[file.key].wires
         return wires.get(peer) or wires.setdefault(peer, Wire(peer, met=cx.now))
+
+    def _is_busy(self, file: File, peer: Peer) -> bool:
+        wire = self._torrents[file.key].wires.get(peer)
+        return wire is not None and (wire.rate > 0 or wire.unchokes_us)
+
+    def _drop_neighbour(self, file: File, peer: Peer) -> None:
+        torrent = self._torrents[file.key]
+        if wire := torrent.wires.pop(peer, None):
+            torrent.release(wire)
+        super()._drop_neighbour(file, peer)
 
     def _size_of_part(self, file: File, block: int, position: int) -> int:
         """Returns the bytes of a part, or 0 if it is beyond the end of its block."""

@@ -41,6 +41,7 @@ class BitTorrent(PeerWire):
     """A peer that shares files by tit for tat (docs/bittorrent.md)."""
 
     block_size = 256 << 10
+    max_neighbours = 80
     slots = 4
     """The number of neighbours that the default `unchoke` serves, with the optimistic one."""
     period = 10.0

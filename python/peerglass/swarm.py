@@ -13,16 +13,21 @@ These exchanges overlap, so that the uplink does not wait for their round trips 
 All but `Block` can be lost, so each `period` the receiver repeats unconfirmed requests, and the
 uploader sends a `Have` that confirms them.
 
+A peer seeks neighbours until it has half of `max_neighbours`. When it is full, it drops an idle one
+for a newcomer, or else the first members would form a closed clique.
+
 The command `("fetch", key, size)` ends with `True`, or with the reason for its failure.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from numbers import Integral
 from typing import Any
 
-from peerglass._native import Context, Peer
+from peerglass._native import Context, Peer, PeerglassError
 from peerglass._pipeline import PROBE_SIZE, Requests, Uploads
+from peerglass._reserve import Reserve
 from peerglass.kademlia import Found, Kademlia, Lookup, _shuffled, are_numbers, decided
 from peerglass.protocol import message
 from peerglass.show import Show
@@ -78,7 +83,14 @@ class _Lost:
     blocks: tuple[int, ...]
 
 
-_Message = Have | Offer | Request | Block | _Sent | _Lost
+@message
+class _Disconnect:
+    """The sender has no room for the receiver among its neighbours."""
+
+    file: int
+
+
+_Message = Have | Offer | Request | Block | _Sent | _Lost | _Disconnect
 
 
 @dataclass
@@ -122,7 +134,7 @@ def _is_well_formed(message: _Message) -> bool:
             return are_numbers(blocks) and are_numbers(others) and are_numbers(sending or ())
         case Offer(int(), blocks) | _Sent(int(), blocks) | _Lost(int(), blocks):
             return are_numbers(blocks)
-        case Request(int(), int() | None) | Block(int(), _):
+        case Request(int(), int() | None) | Block(int(), _) | _Disconnect(int()):
             return True
         case _:
             return False
@@ -135,6 +147,8 @@ class Swarm(Kademlia):
     """The size of a block in bytes."""
     slots = 2
     """The number of uploads of a file that share the uplink. More wait for their round trips."""
+    max_neighbours = 32
+    """The maximum number of neighbours for each file."""
     introductions = 12
     """The number of other members that a peer names to a new neighbour."""
     period = 5.0
@@ -163,7 +177,13 @@ class Swarm(Kademlia):
     # The handlers.
 
     def start(self, cx: Context) -> None:
+        if not isinstance(self.max_neighbours, Integral) or self.max_neighbours < 1:
+            raise PeerglassError(
+                f"the parameter `max_neighbours` is {self.max_neighbours!r}: give a whole number "
+                "of at least 1"
+            )
         super().start(cx)
+        self._reserve_of: defaultdict[int, Reserve] = defaultdict(Reserve)
         self.files: dict[int, File] = {}
         self._requests_of: defaultdict[int, Requests] = defaultdict(Requests)
         self._uploads_of: defaultdict[int, Uploads] = defaultdict(Uploads)
@@ -210,9 +230,14 @@ class Swarm(Kademlia):
         if (file := self.files.get(message.file)) is None:
             return self.refuse(sender, message, cx)
         match message:
+            case _Disconnect():
+                self._move_to_reserve(file, sender)
+            case _ if self._is_shut_out(file, sender, message):
+                cx.send(sender, _Disconnect(file.key))
             case Have():
                 self._note_have(file, sender, message, cx)
                 self.on_have(file, sender, message, cx)
+                self._make_room(file, [sender], cx)
             case Offer(_, blocks) if blocks:
                 self.on_offer(file, sender, blocks, cx)
             case Request(_, block):
@@ -246,12 +271,12 @@ class Swarm(Kademlia):
     def on_unreachable(self, peer: Peer, cx: Context) -> None:
         super().on_unreachable(peer, cx)
         for file in self.files.values():
-            file.neighbours.pop(peer, None)
-            self._drop_requests(file, peer, self._requests_of[file.key].blocks(peer))
+            self._drop_neighbour(file, peer)
             del self._requests_of[file.key].failures[peer]
-            uploads = self._uploads_of[file.key]
-            uploads.withdraw([peer])
-            self._end_uploads(file, peer, uploads.blocks(peer))
+            reserve = self._reserve_of[file.key]
+            reserve.remove([peer])
+            if reserve.peers and file.asks and self._vacancies(file):
+                self.meet(file, _shuffled(reserve.peers, cx), cx)
             self.serve(file, cx)
 
     def _on_period(self, file: File, cx: Context) -> None:
@@ -279,12 +304,18 @@ class Swarm(Kademlia):
     def _look_for_sources(self, file: File, cx: Context) -> None:
         self.search(file, cx)
         self.tell(file, list(file.neighbours), cx, greeting=True)
+        reserve = self._reserve_of[file.key]
+        if reserve.source in reserve.peers:  # It has dropped us, and may be the only uploader.
+            self.meet(file, (reserve.source,), cx)
 
     def meet(self, file: File, peers: tuple[Peer, ...], cx: Context) -> None:
-        """Greets those of `peers` that are not yet neighbours."""
+        """Greets those of `peers` that are not yet neighbours: one, and more if we have too few."""
         new = [peer for peer in peers if peer not in file.neighbours and peer != cx.me]
-        self._await_answers(file, new)
-        self.tell(file, new, cx, greeting=True)
+        greeted = new[: self._vacancies(file) or 1]
+        self._reserve_of[file.key].add(new[len(greeted) :])
+        self._await_answers(file, greeted)
+        self.tell(file, greeted, cx, greeting=True)
+        self._make_room(file, greeted, cx)
 
     def _await_answers(self, file: File, peers: list[Peer]) -> None:
         """Until it answers a greeting, a peer counts as one that needs nothing."""
@@ -300,14 +331,18 @@ class Swarm(Kademlia):
     def on_have(self, file: File, sender: Peer, have: Have, cx: Context) -> None:
         """Notes the sender's blocks, answers a greeting, and meets the peers that it names."""
         if have.greeting:
-            others = () if sender in file.neighbours else tuple(file.neighbours)
-            others = others[-self.introductions :]
+            others = () if sender in file.neighbours else self._introduce(file, cx)
             sending = self._in_flight_to(file, sender)
             cx.send(sender, Have(file.key, frozenset(file.have), others=others, sending=sending))
         file.neighbours[sender] = have.blocks
         file.declined.discard(sender)
-        if file.asks:
+        if have.others and file.asks and self._vacancies(file):
             self.meet(file, have.others, cx)
+
+    def _introduce(self, file: File, cx: Context) -> tuple[Peer, ...]:
+        """Naming only the latest neighbours would make a large swarm a long chain."""
+        distant = _shuffled(self._reserve_of[file.key].peers, cx)[: self.introductions // 2]
+        return (*distant, *tuple(file.neighbours)[len(distant) - self.introductions :])
 
     def _note_have(self, file: File, sender: Peer, have: Have, cx: Context) -> None:
         """Takes a `Have` as an acknowledgement of our uploads, and a report on the sender's."""
@@ -319,6 +354,7 @@ class Swarm(Kademlia):
         is_source = requests.is_reliable(sender) and not have.blocks <= file.have
         if is_source and have.sending is not None:
             file.progress = cx.now
+            self._reserve_of[file.key].source = sender
 
     def refuse(self, sender: Peer, message: _Message, cx: Context) -> None:
         """Frees the slot of a peer that knew us before we lost our disk."""
@@ -326,6 +362,47 @@ class Swarm(Kademlia):
             cx.send(sender, Request(message.file, None))
         elif isinstance(message, _Sent):
             cx.send(sender, _Lost(message.file, message.blocks))
+
+    # Bounding the neighbours.
+
+    def _vacancies(self, file: File) -> int:
+        """Returns how many more neighbours we seek. The other half is for peers that seek us."""
+        return max(0, self.max_neighbours // 2 - len(file.neighbours))
+
+    def _is_shut_out(self, file: File, sender: Peer, message: object) -> bool:
+        """Only a greeting displaces a neighbour, or the last messages of a dropped one would."""
+        is_full = len(file.neighbours) >= self.max_neighbours and sender not in file.neighbours
+        return is_full and not (isinstance(message, Have) and message.greeting)
+
+    def _make_room(self, file: File, newcomers: list[Peer], cx: Context) -> None:
+        """Drops the least useful neighbours beyond the bound. The seed breaks ties."""
+        reserve = self._reserve_of[file.key]
+        reserve.remove(newcomers)
+
+        def worth(peer: Peer) -> tuple[bool, ...]:
+            can_trade = file.neighbours[peer] != file.have
+            return self._is_busy(file, peer), peer in newcomers, can_trade, peer == reserve.source
+
+        while len(file.neighbours) > self.max_neighbours:
+            peer = min(_shuffled(file.neighbours, cx), key=worth)
+            self._move_to_reserve(file, peer)
+            cx.send(peer, _Disconnect(file.key))
+
+    def _is_busy(self, file: File, peer: Peer) -> bool:
+        return peer in file.serving or peer in file.coming
+
+    def _move_to_reserve(self, file: File, peer: Peer) -> None:
+        self._drop_neighbour(file, peer)
+        self._reserve_of[file.key].add([peer])
+
+    def _drop_neighbour(self, file: File, peer: Peer) -> None:
+        file.neighbours.pop(peer, None)
+        requests, uploads = self._requests_of[file.key], self._uploads_of[file.key]
+        for block in requests.blocks(peer):
+            del requests[peer, block]
+        file.coming.pop(peer, None)
+        uploads.withdraw([peer])
+        self._end_uploads(file, peer, uploads.blocks(peer))
 
     # Uploading.
 
@@ -360,8 +437,8 @@ class Swarm(Kademlia):
         offers = Counter(peer for peer, _, _ in uploads.offers)
         waiting = [
             peer
-            for peer in file.neighbours
-            if peer not in file.declined and peer not in slow
+            for peer, has in file.neighbours.items()
+            if not file.have <= has and peer not in file.declined and peer not in slow
             if (not loads[peer] or sum(busy) < window)
             and len(self._lacks(file, peer)) > offers[peer]
         ]

@@ -189,3 +189,38 @@ def test_a_subclass_of_a_message_adds_its_fields_after_those_of_version_0_1_3() 
 
     assert SignedBlock(1, 2, b"mine").signature == b"mine"
     assert RatedHave(1, frozenset(), False, (), 5).rating == 5
+
+
+def crowd(protocol: Any, **keys: Any) -> pg.Scenario:
+    """Returns a swarm with three times as many receivers as a peer has neighbours."""
+    parameters = {"max_neighbours": 4, "k": 3, "block_size": 1 << 20}
+    parameters |= {"part_size": 1 << 19} if protocol is pg.BitTorrent else {}
+    return swarm(protocol, 8_000, 40, 12, 2, duration=300, parameters=parameters).but(**keys)
+
+
+@pytest.mark.parametrize("protocol", [pg.Swarm, pg.BitTorrent])
+@pytest.mark.parametrize("seed", seeds(range(sized(1, 9))))
+def test_all_finish_with_a_bounded_set_of_neighbours(protocol: Any, seed: int) -> None:
+    faults = [
+        [],
+        [pg.loss(0.1, at=START, until=START + 40)],
+        [pg.crash(range(1, 7), at=START + 2, back=START + 15)],
+    ][seed % 3]
+    lab = crowd(protocol, faults=faults).but({"content.0.resume": True})
+    run = lab.simulate(seed, capture="off")
+    assert run.summary["contents"][0]["whole"] == 12
+    files = [file for peer in run.states.values() for file in peer.files.values()]
+    assert max(len(file.neighbours) for file in files) <= 4
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", seeds(range(3)))
+def test_the_only_uploader_serves_more_clients_than_it_has_neighbours(seed: int) -> None:
+    client = type("Client", (pg.Swarm,), {"whom_to_serve": lambda *_: None, "patience": 12})
+    assert seconds(crowd(client, classes={0: pg.Swarm}), seed) > 2 * client.patience
+
+
+@pytest.mark.parametrize("bound", [0, 2.5, "8"])
+def test_an_invalid_bound_on_the_neighbours_is_refused(bound: Any) -> None:
+    with pytest.raises(pg.PeerglassError, match=r"`max_neighbours` is .*: give a whole number"):
+        swarm(pg.Swarm, 8_000, parameters={"max_neighbours": bound}).simulate()
