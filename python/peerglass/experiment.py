@@ -16,6 +16,7 @@ from peerglass import _native, workers
 from peerglass._global_rngs import GlobalRngs
 from peerglass._guesses import explains_keywords
 from peerglass._iterables import in_order
+from peerglass._measures import may_read_records
 from peerglass._native import PeerglassError
 from peerglass.pictures import Chart, escape
 from peerglass.progress import Progress, shown
@@ -193,10 +194,14 @@ class Experiment:
         if not self._needs_python:
             return self._native.run(threads, shard, done, tell)
         own = {name: measure for name, measure in self._measures.items() if callable(measure)}
-        capture = "full" if own else "summary"
+        needed = "full" if any(map(may_read_records, own.values())) else "off"
         trials, rows = self._native.trials(shard), []
         for variant, seed in trials:
-            run = self._scenarios[variant].simulate(seed, capture=capture, progress=False)
+            scenario = self._scenarios[variant]
+            # The error of a violated invariant has the run, whose records explain it.
+            has_laws = scenario._laws or scenario._at_rest
+            capture = ("full" if own else "summary") if has_laws else needed
+            run = scenario.simulate(seed, capture=capture, progress=False)
             measured = {name: _number(name, measure(run)) for name, measure in own.items()}
             rows.append(self._native.row(variant, seed, json.dumps(run.summary), measured))
             tell(rows[-1], len(rows), len(trials))

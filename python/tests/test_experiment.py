@@ -264,3 +264,37 @@ def test_saving_under_the_name_of_a_picture_warns(tmp_path: Path) -> None:
         for name in ("x.png", "loss-0.1"):
             assert (found.save(tmp_path / name) / "runs.csv").is_file()
     assert len(caught) == 1
+
+
+def sent(run: pg.Run) -> int:
+    return run.count("kind == sent")
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize(
+    ("measure", "is_recorded"),
+    [
+        ("mean_contacts", False),
+        (lambda run: run.summary["mean_contacts"], False),
+        (lambda run: sum(len(it.keys) for it in run.states.values()), False),
+        (sent, True),
+        (lambda run: run.summary["peers"] + sent(run), True),
+        (lambda run: sum(sent(run) for _ in run.states), True),
+        (lambda run: sent(**locals()), True),
+        (lambda *runs: sent(*runs), True),
+        (len, True),
+    ],
+)
+def test_a_run_is_recorded_only_if_a_measure_may_read_its_records(
+    measure: Any, is_recorded: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lab, runs, simulate = pg.Scenario(pg.Kademlia, peers=3, duration=12), [], pg.Scenario.simulate
+
+    def noted(*arguments: Any, **options: Any) -> pg.Run:
+        runs.append(simulate(*arguments, **options))
+        return runs[-1]
+
+    monkeypatch.setattr(pg.Scenario, "simulate", noted)
+    [row] = pg.Experiment(lab, measures={"it": measure}, runs=2).run().means
+    assert [len(run) > 0 for run in runs] == [is_recorded] * 2
+    assert row["mean"] > 0
