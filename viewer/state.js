@@ -6,6 +6,7 @@ import { readable } from "./format.js";
 import { CONDITIONS, conditionsAt } from "./peers.js";
 import { ems } from "./surface.js";
 import { groupBy } from "./table.js";
+import { sharedBits, treeOwner } from "./xor-tree.js";
 
 const SIDE_BY_SIDE = 12;
 const MOST_LISTED = 40;
@@ -22,14 +23,15 @@ export class StatePanel extends Panel {
   draw(view, width) {
     const { model, cursor } = view;
     const isFew = model.peers.size <= SIDE_BY_SIDE;
-    const chosen = view.peer ?? view.operation?.peer ?? null;
+    const tabled = view.peer ?? treeOwner(view) ?? null;
+    const chosen = tabled ?? view.operation?.peer ?? null;
     // Cells are compact enough to compare across more peers than other fields.
     const hasStrips = !isFew && !model.isCrowd && chosen === null && model.strips.rows.length > 0;
     const one = isFew || hasStrips ? null : (chosen ?? view.subject ?? model.rows.peers[0].id);
     const many = isFew ? model.states : model.strips;
     const table = one === null ? many : model.states.where("peer", one);
     const rows = table.at(cursor).filter((row) => !DRAWN.includes(row.kind));
-    this.update([model, width, view.peer, one, ...model.faults.at(cursor), ...rows], () => {
+    this.update([model, width, tabled, one, ...model.faults.at(cursor), ...rows], () => {
       if (model.states.rows.length === model.trees.rows.length) return null;
       // What was there from the start is no change.
       const last = rows.at(-1)?.start;
@@ -45,7 +47,7 @@ export class StatePanel extends Panel {
       return [
         element("h2", one === null ? "State" : `State of ${model.label(one)}`),
         one === null ? comparison(look, peers, rows) : fieldList(look, rows),
-        isFew && view.peer !== null && selectedParts(look, rows),
+        isFew && tabled !== null && tablesOf(look, tabled, rows),
         lastChange(look, table, rows),
       ];
     });
@@ -190,8 +192,8 @@ function firstPeers(model, peers) {
   return named.join(" ") + (peers.length > named.length ? ` +${peers.length - named.length}` : "");
 }
 
-function selectedParts(look, rows) {
-  const { model, peer } = look.view;
+function tablesOf(look, peer, rows) {
+  const { model } = look.view;
   const own = rows.filter((row) => row.peer === peer && row.kind === "buckets");
   return own.length > 0 && [element("h2", `Tables of ${model.label(peer)}`), fieldList(look, own)];
 }
@@ -209,12 +211,32 @@ function fieldList(look, rows) {
 
 function bucketRows(look, rows) {
   const byPart = (a, b) => (a.part ?? "").localeCompare(b.part ?? "", "en", { numeric: true });
-  return [...rows].sort(byPart).map((row) => {
+  return [...rows].sort(byPart).flatMap((row, i) => {
     const { peers, capacity } = row.value;
-    const fill = element("span.muted", capacity === null ? "" : `${peers.length}/${capacity}`);
-    const part = row.part !== null && element("span.part", row.part);
-    return marked(look, [row], "div.bucket", part, fill, peerLinks(look.view, peers));
+    const fill = capacity === null ? "" : `${peers.length}/${capacity}`;
+    const line = (part, note, listed) => {
+      const head = [part !== null && element("span.part", part), element("span.muted", note)];
+      return marked(look, [row], "div.bucket", head, peerLinks(look.view, listed));
+    };
+    const subtrees = i === rows.length - 1 && unsplitSubtrees(look.view.model, row);
+    if (!subtrees) return line(row.part, fill, peers);
+    return [
+      line(`${row.part}+`, `${fill} in one unsplit bucket:`, []),
+      ...subtrees.map(([bits, listed]) => line(String(bits), "", listed)),
+    ];
   });
+}
+
+/**
+ * The last bucket of a Kademlia table may hold deeper subtrees too, which the XOR tree numbers one
+ * by one. If this bucket does, returns `[bits, contacts]` for each of them.
+ */
+function unsplitSubtrees(model, { field, peer, part, value }) {
+  if (field !== "table" || model.staging.trees.rows.length === 0) return null;
+  const subtrees = [...groupBy(value.peers, (other) => sharedBits(model, peer, other))];
+  subtrees.sort(([a], [b]) => a - b);
+  const depth = parseInt(part);
+  return subtrees[0]?.[0] >= depth && subtrees.at(-1)[0] > depth ? subtrees : null;
 }
 
 function marked({ last, isNew }, rows, selector, ...children) {

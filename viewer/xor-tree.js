@@ -29,6 +29,18 @@ export class XorTree {
   }
 }
 
+/** Returns the peer whose tree is the large picture, if it is. */
+export function treeOwner(view) {
+  if (view.picture !== "xor-tree") return undefined;
+  return view.model.operations.where("name", treeOf(view)).rows[0]?.peer;
+}
+
+/** Returns the leading bits that the keys of two peers share, which number the tree's buckets. */
+export function sharedBits(model, one, other) {
+  const bitsOf = (peer) => model.peers.get(peer)?.key * 2 ** 32;
+  return Math.clz32(bitsOf(one) ^ bitsOf(other));
+}
+
 /** Names the chosen operation, or else the latest with a tree, preferably of the caption's peer. */
 function treeOf({ model, operation, cursor, subject }) {
   if (operation) return operation.name;

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
+from typing import Any
 
 import peerglass as pg
 import pytest
@@ -228,6 +230,20 @@ def test_the_xor_tree_has_labels_in_the_playground_of_a_laptop(page: Page) -> No
     dht = course.load("dht")
     page.open(dht._demo("kademlia")._simulate(dht.scenario("kademlia")).replay(), "", 820, 650)
     assert {"p4", "p35", "◆ key", "1: 4 of 13"} <= page.places().keys() and page.flaws() == []
+
+
+@pytest.mark.parametrize(("protocol", "peers"), [("files", 40), ("files", 12), (pg.Kademlia, 16)])
+def test_the_table_beside_an_xor_tree_has_its_peer_and_its_buckets(
+    page: Page, protocol: Any, peers: int
+) -> None:
+    lookup: Any = {"kind": "lookup", "count": 1, "from": 20, "until": 20.01, "who": [7]}
+    lab = pg.Scenario(protocol, peers=peers, duration=22, kademlia={"k": 4}, workload=[lookup])
+    page.open(lab.simulate(1).replay(19).presented(opening=20.05, picture="xor-tree"))
+    assert "p7 looks up" in page.places() and " of p7" in page.text(".state")
+    drawn = re.findall(r"^(?:bucket )?(\d+): ([1-9])", "\n".join(page.places()), re.MULTILINE)
+    listed = page.run("""[...$(".state").querySelectorAll(".bucket")].map(
+        (it) => [it.firstChild.textContent, String(it.querySelectorAll("button").length)])""")
+    assert drawn and dict(drawn) == {part: n for part, n in listed if part.isdigit() and n != "0"}
 
 
 def test_the_states_of_a_shortlist_are_words(page: Page) -> None:
