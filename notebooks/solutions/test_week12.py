@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from peerglass import course
+from peerglass.course.lessons._story import rows
 from peerglass.course.lessons.m33_hole_punching import KINDS, OneSided
 
 
@@ -35,6 +36,20 @@ def test_uploads_begin_with_a_round(week: ModuleType) -> None:
     parts = [it for it in week.small.replay().messages if it["type"] == "Block"]
     assert int(min(it["start"] for it in parts)) == 2 + 10
     assert int(min(it["start"] for it in parts if it["from"] != 0)) == 5 + 20
+
+
+def test_the_replay_has_an_arrow_for_each_unchoke(week: ModuleType) -> None:
+    arrows = rows(week.small.replay(26, 27), "drawings", kind="edges")
+    rounds = list(week.small.rows("kind == step && type == unchoke && time > 20s && time < 26s"))
+    assert len(rounds) == 5
+    for step in rounds:
+        drawn = [
+            f"p{peer}" + " (optimistic)" * it["value"]["dashed"]
+            for it in arrows
+            if it["peer"] == step["peer"]
+            for peer in it["value"]["peers"]
+        ]
+        assert step["fields"]["says"] == f"unchokes {', '.join(sorted(drawn))}"
 
 
 def test_practice_a_faster_seeder_hardly_helps_a_large_swarm() -> None:
