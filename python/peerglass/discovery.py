@@ -25,7 +25,7 @@ class Holders:
 
 
 class Discovery(Protocol):
-    """A protocol that finds the peers that have an item (docs/reference/experiments.md).
+    """A protocol that finds the peers that have an item (docs/experiments.md).
 
     A subclass defines `announce` and `find`, and lists in `finding` the messages that searches
     consist of. All others count as upkeep. An item is a hash of 32 bytes.

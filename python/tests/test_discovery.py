@@ -192,7 +192,7 @@ def test_a_built_in_protocol_replaces_a_class_and_its_parameters() -> None:
 
 
 def test_the_manuals_example_finds_everything_with_two_messages() -> None:
-    [code] = [it for it in examples("reference/experiments.md") if "class Query" in it]
+    [code] = [it for it in examples("experiments.md") if "class Query" in it]
     space: dict[str, Any] = {"pg": pg, "__name__": __name__}
     exec(code, space)
     means = {

@@ -56,6 +56,7 @@ SLOW = [
     "reference/subscriptions.md",
     "reference/summary.md",
     "reference/testing.md",
+    "reference/transfers.md",
 ]
 
 
