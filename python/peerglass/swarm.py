@@ -305,7 +305,8 @@ class Swarm(Kademlia):
         self.search(file, cx)
         self.tell(file, list(file.neighbours), cx, greeting=True)
         reserve = self._reserve_of[file.key]
-        if reserve.source in reserve.peers:  # It has dropped us, and may be the only uploader.
+        # A source that has dropped us may be the only uploader.
+        if reserve.source is not None and reserve.source in reserve.peers:
             self.meet(file, (reserve.source,), cx)
 
     def meet(self, file: File, peers: tuple[Peer, ...], cx: Context) -> None:
@@ -380,7 +381,7 @@ class Swarm(Kademlia):
         reserve.remove(newcomers)
 
         def worth(peer: Peer) -> tuple[bool, ...]:
-            can_trade = file.neighbours[peer] != file.have
+            can_trade = bool(file.neighbours[peer] ^ file.have)
             return self._is_busy(file, peer), peer in newcomers, can_trade, peer == reserve.source
 
         while len(file.neighbours) > self.max_neighbours:
