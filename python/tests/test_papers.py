@@ -1,7 +1,6 @@
 """The notebooks in notebooks/papers meet their checks, on seeds that were not used to build them.
 
-These are the long tier; the default one runs each notebook whole, with one seed.
-`-s` prints the figures of docs/theory.md.
+These are the long tier. `-s` prints the figures of docs/theory.md.
 """
 
 import functools
@@ -9,6 +8,7 @@ import json
 import math
 import statistics
 from collections.abc import Iterable
+from itertools import combinations
 from pathlib import Path
 from typing import Any
 
@@ -53,6 +53,9 @@ def test_with_a_fast_seed_classes_cluster_and_finish_in_order() -> None:
         assert low > classmates / 18
         seconds += interval(f"seconds, {kind}", (it["seconds"][kind] for it in runs))
     assert seconds == sorted(seconds)
+    for five in combinations(runs, 5):  # The notebook averages five runs.
+        slow, medium, fast = map(sum, zip(*(it["seconds"].values() for it in five), strict=True))
+        assert fast < medium < slow
 
 
 def test_a_slow_seed_weakens_the_clustering_and_the_reward() -> None:
@@ -94,3 +97,4 @@ def test_bittyrant_gains_amid_skewed_uplinks() -> None:
     low, high = map(math.exp, interval("log of the speed-up", map(math.log, ratios)))
     print(f"median {statistics.median(ratios):.2f}, interval {low:.2f} to {high:.2f}")
     assert low > 1
+    assert math.prod(sorted(ratios)[:4]) > 1, "the notebook averages four runs"
