@@ -35,6 +35,8 @@ const MIN_SEARCH_SPACING: Duration = Duration::from_secs(5);
 /// Bounds of the interval between searches for a silent contact.
 pub(super) const MIN_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_SEARCH_INTERVAL: Duration = Duration::from_secs(300);
+/// A request times out, so a few lost searches must not use up its time.
+const MAX_SEARCH_INTERVAL_FOR_REQUESTS: Duration = Duration::from_secs(30);
 /// The number of announcements after which the dormant members of a group are dialled again.
 const REDIAL_EVERY: usize = 60;
 /// Maximum number of discovered addresses.
@@ -267,14 +269,19 @@ impl Mail {
         }
         // The previous search was not answered.
         contact.is_unreachable |= !delay.is_zero();
-        let delay = (delay * 2).clamp(MIN_SEARCH_INTERVAL, MAX_SEARCH_INTERVAL);
+        let is_private = !self.has_plain_work(peer);
+        let longest = match self.requests.awaits(peer, is_private) {
+            true => MAX_SEARCH_INTERVAL_FOR_REQUESTS,
+            false => MAX_SEARCH_INTERVAL,
+        };
+        let delay = (delay * 2).clamp(MIN_SEARCH_INTERVAL, longest);
         // Jitter keeps the retries of different peers apart.
         let jitter = cx.rng().duration(Duration::ZERO, delay * 2 / 5);
-        contact.liveness = Liveness::Silent {
-            delay,
-            next: now + delay * 4 / 5 + jitter,
-        };
-        self.search_for(peer, !self.has_plain_work(peer), cx);
+        let next = now + delay * 4 / 5 + jitter;
+        if let Some(contact) = self.contacts.get_mut(peer) {
+            contact.liveness = Liveness::Silent { delay, next };
+        }
+        self.search_for(peer, is_private, cx);
     }
 
     /// Asks a contact for a sign of life, on all transports or only on the private ones.

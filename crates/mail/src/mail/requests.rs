@@ -193,6 +193,11 @@ impl Requests {
         self.load.contains_key(&peer) || self.outgoing.values().any(|outgoing| outgoing.to == peer)
     }
 
+    /// Returns whether a private request to `peer` is open, or else a plain one.
+    pub(super) fn awaits(&self, peer: Public, is_private: bool) -> bool {
+        (self.outgoing.iter()).any(|(id, it)| it.to == peer && self.is_plain(*id) != is_private)
+    }
+
     /// Sets the timers of the requests that may end before the next announcement.
     pub(super) fn watch_deadlines(&mut self, cx: &mut Cx<'_, Mail>) {
         for (id, outgoing) in &mut self.outgoing {
