@@ -46,6 +46,8 @@ const BUSY: Duration = Duration::from_secs(40);
 /// names. It excludes the finished messages that are remembered, whose number depends on how much
 /// the plan has made the friend relay.
 const MAX_SIZE: [usize; 3] = [50_000, 16_000, 12];
+/// The bound on that length with them, for the plans of the default and the long tier.
+const MAX_FIXED_PLAN_SIZE: usize = 90_850;
 /// The length of `Debug` output for one remembered message.
 const REMEMBERED_SIZE: usize = 800;
 /// A message is remembered for two days, each with four bursts of 15.
@@ -84,6 +86,8 @@ fn run_fault_plans(traffic: Traffic) {
             println!("day {day}: {faults:?}");
             run.visit(&format!("visitor {day}"));
             run.day(&faults);
+            let [size, ..] = run.size();
+            assert!(seeds.start > 0 || size <= MAX_FIXED_PLAN_SIZE, "{size}");
             overflows.extend(run.overflows());
         }
     }
