@@ -568,11 +568,11 @@ impl Mail {
         mail.calendar = Calendar::restore(saved, mail.identity.ring().newest().created);
         mail.requests = Requests::new(saved.get(VERSION.0).is_none().then(|| cx.now()));
         mail.contacts = Contacts::restore(saved);
-        mail.join_group(saved, cx);
         mail.outbox = Outbox::restore(startup);
         mail.finished = Finished::restore(&mail.outbox);
         mail.inbox = Inbox::restore(startup, &mut mail.upcalls, cx);
         mail.requeue_restored(cx);
+        mail.join_group(saved, cx);
         mail.begin(cx);
         Some(mail)
     }

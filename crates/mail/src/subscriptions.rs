@@ -112,6 +112,8 @@ pub(crate) struct Subscriptions {
     pulls: pulls::Pulls,
     /// Whether the end of a session was logged since the last announcement.
     has_reported_gap: bool,
+    /// Whether a publication has checked that a member of the group was reached.
+    has_checked_isolation: bool,
     index: index::Index,
     /// The calls that wait for an exchange of lists, with the times at which they were made.
     subscribing: Vec<(Tag, Time)>,
@@ -121,7 +123,8 @@ pub(crate) struct Subscriptions {
     has_published: bool,
     round_robin: publishing::RoundRobin,
     drops: DropCounts,
-    hints: unmatched::Hints,
+    /// The receiver and the topic of each [hint](unmatched) since the start.
+    hints: BTreeSet<(Public, String)>,
     /// The calls that wait until nothing is left to deliver.
     draining: Vec<Tag>,
     /// The number of publications that have arrived for this peer's subscriptions.

@@ -122,9 +122,9 @@ pub(crate) struct Dispatcher {
     batches: Arc<Batches>,
     /// The batches that the endpoint has not sent yet.
     taken: BTreeMap<Tag, Taken>,
-    on_log: LogHook,
-    /// The levels and lines that were logged before the first call, such as what had expired during
-    /// the downtime. No hook can be set that early, so it gets them later.
+    on_log: Option<LogHook>,
+    /// The levels and lines that the hook gets when it is set. That is possible only after the start,
+    /// and after a member has joined its group, which takes calls and may cause warnings.
     first_lines: Vec<(&'static str, String)>,
     key: Public,
     card: watch::Sender<Card>,
@@ -177,7 +177,7 @@ impl Dispatcher {
         let dispatcher = Self {
             batches: Arc::clone(&batches),
             taken: BTreeMap::new(),
-            on_log: |_, _| (),
+            on_log: None,
             first_lines: Vec::new(),
             calls: calls.downgrade(),
             queues: Arc::downgrade(&queues),
@@ -295,7 +295,7 @@ impl Dispatcher {
                 return Action::Command(endpoint::Command::Request(tag, request));
             }
             Call::OnLog(hook) => {
-                self.on_log = hook;
+                self.on_log = Some(hook);
                 for (level, text) in self.first_lines.drain(..) {
                     hook(level, &text);
                 }
@@ -341,8 +341,11 @@ impl Dispatcher {
     }
 
     fn call_hook(&mut self, level: &'static str, text: String) {
-        (self.on_log)(level, &text);
-        if self.last_tag == 0 && self.first_lines.len() < MAX_FIRST_LINES {
+        if let Some(hook) = self.on_log {
+            hook(level, &text);
+        } else if (self.last_tag == 0 || level == "warning")
+            && self.first_lines.len() < MAX_FIRST_LINES
+        {
             self.first_lines.push((level, text));
         }
     }

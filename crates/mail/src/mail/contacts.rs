@@ -343,6 +343,14 @@ impl Contacts {
             .is_some_and(|contact| !contact.is_former_member && !contact.is_expired)
     }
 
+    /// Returns a contact's name for a warning, with the key that `remove` takes.
+    pub(crate) fn describe(&self, peer: Public) -> String {
+        match self.get(peer).map_or("", |contact| &contact.card.name) {
+            "" => peer.to_string(),
+            name => format!("{name:?} ({peer})"),
+        }
+    }
+
     pub(crate) fn is_expired(&self, peer: Public) -> bool {
         self.get(peer).is_some_and(|contact| contact.is_expired)
     }

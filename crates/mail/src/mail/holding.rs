@@ -281,6 +281,12 @@ impl Mail {
         }
     }
 
+    /// Returns whether a friend has yet to answer a request to hold a message.
+    pub(super) fn has_pending_hold(&self, to: Public, id: Id) -> bool {
+        let mut requests = self.outbox.hold_requests(to, id);
+        requests.any(|it| self.outbox.get(it.1).is_some_and(|it| !it.state.is_final()))
+    }
+
     /// Cancels and forgets the requests to hold a message.
     pub(super) fn cancel_holds(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
         for (_, number) in self.outbox.hold_requests(to, id).collect::<Vec<_>>() {

@@ -11,8 +11,10 @@ use std::collections::VecDeque;
 use peerglass_core::{Cx, Saved, Time};
 
 use super::Mail;
+use crate::envelope::Kind;
 use crate::frame::Frame;
 use crate::group::{Group, MAX_MEMBERS};
+use crate::interface::State;
 use crate::keys::Public;
 
 /// The row with the fingerprint of the last invitation.
@@ -48,7 +50,8 @@ impl Mail {
         saved.get(ROW).is_some()
     }
 
-    /// Saves the invitation of this start. If it is new, all contacts become former members.
+    /// Saves the invitation of this start. If it is new, all contacts become former members, and
+    /// what friends hold is encrypted again.
     pub(super) fn join_group(&mut self, saved: &Saved, cx: &mut Cx<'_, Self>) {
         let removed = saved.get(REMOVED).unwrap_or_default().chunks(40);
         self.membership.removed = VecDeque::from_iter(removed.filter_map(|entry| {
@@ -61,6 +64,12 @@ impl Mail {
             cx.save(ROW, new);
             for peer in self.contacts.select(|_| true) {
                 self.contacts.set_former(peer, true, cx);
+                self.reset_holds(peer, cx);
+            }
+            // No member can decrypt these any more, and they would keep out their replacements.
+            let held = self.outbox.waiting().filter(|it| it.1.kind != Kind::Own);
+            for number in Vec::from_iter(held.map(|it| it.0)) {
+                self.set_message_state(number, State::Cancelled, cx);
             }
         }
     }
@@ -105,7 +114,7 @@ impl Mail {
                  such as {}, have not been heard since: they get no new publications; give them \
                  this invitation or `remove` them, and use one database for each group",
                 former.len(),
-                peer.short()
+                self.contacts.describe(*peer)
             ),
             None if self.membership.has_heard_other_group && self.contacts.len() == 0 => {
                 "no member of the group has been heard, but a peer with another invitation has: if \

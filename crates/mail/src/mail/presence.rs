@@ -37,8 +37,8 @@ pub(super) const MIN_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_SEARCH_INTERVAL: Duration = Duration::from_secs(300);
 /// A request times out, so a few lost searches must not use up its time.
 const MAX_SEARCH_INTERVAL_FOR_REQUESTS: Duration = Duration::from_secs(30);
-/// The number of announcements after which the dormant members of a group are dialled again.
-const REDIAL_EVERY: usize = 60;
+/// The most announcements between two dials of an absent member of a group.
+const LONGEST_REDIAL: usize = 64;
 /// Maximum number of discovered addresses.
 const MAX_DISCOVERED: usize = 256;
 /// The minimum interval between card replies on one path.
@@ -103,9 +103,29 @@ impl Mail {
         let asks = self.presence.announcements <= FIRST_INTERVALS.len();
         self.presence.announcements += 1;
         self.announce_on(false, asks, cx);
-        for peer in self.contacts.known.keys() {
-            self.announce_to(*peer, asks, cx);
+        let is_alone = self.online_contacts(cx.now(), cx.config()).is_empty();
+        for (peer, contact) in self.contacts.iter() {
+            let interval = self.redial_interval(contact, is_alone, cx);
+            if asks || self.presence.announcements.is_multiple_of(interval) {
+                self.announce_to(peer, asks, cx);
+            }
         }
+    }
+
+    /// Returns the number of announcements between two dials of a contact. A member that returns
+    /// dials the others itself, so this peer only has to heal partitions, unless it is alone.
+    fn redial_interval(&self, contact: &ContactState, is_alone: bool, cx: &Cx<'_, Self>) -> usize {
+        if !self.is_in_group()
+            || !contact.is_visitor()
+            || is_alone && !contact.is_dormant_visitor(cx)
+        {
+            return 1;
+        }
+        let missed = contact
+            .last_seen
+            .absence
+            .div_duration_f64(cx.config().announce) as usize;
+        (missed / 16).min(LONGEST_REDIAL).next_power_of_two()
     }
 
     /// Announces this peer at the targets of all transports, or only of the private ones.
@@ -213,11 +233,7 @@ impl Mail {
         let Some(contact) = self.contacts.get(peer) else {
             return;
         };
-        // The absence of members outlasts a restart, so nothing else would heal a long partition.
-        let is_redial = self.is_in_group()
-            && (!self.presence.has_sent_first_announcements()
-                || self.presence.announcements.is_multiple_of(REDIAL_EVERY));
-        if contact.is_dormant_visitor(cx) && !is_redial {
+        if contact.is_dormant_visitor(cx) && !self.is_in_group() {
             return;
         }
         let recent_since = cx.now() - cx.config().announce * 2;

@@ -503,6 +503,10 @@ impl Mail {
         match kind {
             Kind::Own => {
                 cx.emit(Event::Progress { to, id, state });
+                if state == State::Cancelled && self.has_pending_hold(to, id) {
+                    // The later requests name it as a predecessor, for which the receiver would wait.
+                    self.reset_holds(to, cx);
+                }
                 if state.is_final() {
                     self.cancel_holds(to, id, cx);
                 }

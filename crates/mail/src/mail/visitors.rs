@@ -154,7 +154,7 @@ impl ContactState {
     }
 
     /// Returns whether this is a visitor. Providers that gateways introduce have their own limit.
-    const fn is_visitor(&self) -> bool {
+    pub(super) const fn is_visitor(&self) -> bool {
         matches!(self.provenance, Provenance::AutoAdded | Provenance::Member)
     }
 

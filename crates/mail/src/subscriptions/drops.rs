@@ -92,7 +92,7 @@ impl DropReason {
             Self::Closed => "this peer closed before they had left; call `drain` first",
             Self::DeadLetter => "workers lost the job too often",
             Self::Ended => "the subscription has ended, or its peer was removed",
-            Self::Expired => "they expired before a subscriber or a worker had taken them",
+            Self::Expired => "they expired before a subscriber or a worker had confirmed them",
             Self::Former => "a subscriber has not been heard under this peer's invitation",
             Self::Lapsed => "the subscriber stopped answering, and is not `durable` or has expired",
             Self::Lost => "they were lost on the way, and only durable ones are sent again",

@@ -155,14 +155,24 @@ impl<P: Host> Layer<'_, P> {
         let count = publish.transient.len().max(1);
         let visitors = usize::from(omitted.has_visitor);
         let former = omitted.former;
-        (self.state).note_dropped(DropReason::Lapsed, topic, count * omitted.suspended, cx);
+        let warning =
+            |why: &str| format!("a publication to {topic:?} has reached no subscriber, {why}");
+        self.warn_if_isolated(topic, cx);
+        let lapsed = count * omitted.suspended;
+        if has_no_audience && self.mail.is_in_group() {
+            let why =
+                "because its subscribers have been absent too long: publish again when one is back";
+            (self.state).warn_dropped(DropReason::Lapsed, topic, lapsed, cx, || warning(why));
+        } else {
+            (self.state).note_dropped(DropReason::Lapsed, topic, lapsed, cx);
+        }
         if let Some(peer) = omitted.unknown {
             self.state.warn_dropped(DropReason::Unknown, topic, count, cx, || {
                 format!(
                     "a publication to {topic:?} may have missed a subscriber, because this peer \
                      lacks subscriptions that the member {} has or knows of: publish again when \
-                     it is online, or `remove` it",
-                    peer.short()
+                     it is online with this invitation, or `remove` it",
+self.mail.contacts.describe(peer)
                 )
             });
         }
@@ -170,8 +180,6 @@ impl<P: Host> Layer<'_, P> {
             (self.state).note_dropped(DropReason::Visitor, topic, count * visitors, cx);
             return (self.state).note_dropped(DropReason::Former, topic, count * former, cx);
         }
-        let warning =
-            |why: &str| format!("a publication to {topic:?} has reached no subscriber, {why}");
         if visitors + former > 0 {
             let why = "because only visitors subscribe to it: publish it with `public`, or `add` \
                        them as contacts";

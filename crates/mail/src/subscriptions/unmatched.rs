@@ -7,8 +7,6 @@
 //! A hint is an empty batch with a topic and no subscription. Gateways therefore filter it as they
 //! would the publication, and peers up to 0.1.4 ignore it.
 
-use std::collections::BTreeSet;
-
 use peerglass_core::Cx;
 
 use super::batch::Batch;
@@ -19,9 +17,6 @@ use crate::keys::Public;
 
 /// The maximum number of hints between two starts. The mistake shows at the first use of a topic.
 const MAX_HINTS: usize = 256;
-
-/// The receiver and the topic of each hint since the start.
-pub(super) type Hints = BTreeSet<(Public, String)>;
 
 impl<P: Host> Layer<'_, P> {
     /// Tells this peer and each online contact, once, that a topic has matched no subscription.

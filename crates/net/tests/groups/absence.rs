@@ -263,3 +263,68 @@ fn the_end_of_a_subscription_reaches_a_publisher_that_was_away() {
     let shop = star.join("shop");
     assert_eq!(copies(&mut star.world, &shop), 0);
 }
+
+/// Returns a group in which `bob` has subscribed and crashed, and `alice` has the hub as a friend.
+fn with_friend(options: &[Subscribe]) -> (Star, Net) {
+    let mut star = Star::new();
+    let [alice, bob] = ["alice", "bob"].map(|name| star.join(name));
+    alice.add_friend(star.hub.card());
+    let _open = Vec::from_iter(
+        options
+            .iter()
+            .map(|it| subscribe(&mut star.world, &bob, it.clone())),
+    );
+    star.world.crash("bob");
+    (star, alice)
+}
+
+#[test]
+fn what_a_friend_holds_is_encrypted_again_under_a_new_invitation() {
+    let (Star { mut world, .. }, alice) = with_friend(&[durable()]);
+    let start = |world: &mut World, name, group| {
+        world.set_group(name, group);
+        let net = world.open_on(name, WEB);
+        world.run_for(SECOND * 10);
+        net
+    };
+    let _hub = start(&mut world, "hub", "family.key");
+    let orders = publish(&mut world, &alice, 30);
+    world.run_for(SECOND * 30);
+    let _members = ["hub", "alice"].map(|name| start(&mut world, name, "new.key"));
+    world.crash("alice");
+    let bob = start(&mut world, "bob", "new.key");
+    let archive = subscribe(&mut world, &bob, durable());
+    assert_eq!(read_later(&mut world, &archive), orders);
+}
+
+#[test]
+fn a_copy_that_has_lapsed_on_its_way_to_a_friend_holds_up_no_other() {
+    let (mut star, alice) = with_friend(&[Subscribe::new("status"), durable()]);
+    star.world.run_for(SECOND);
+    star.world.crash("hub");
+    star.world
+        .run(alice.publish("status", "typing"))
+        .unwrap()
+        .unwrap();
+    let orders = publish(&mut star.world, &alice, 2);
+    star.world.run_for(SECOND * 300);
+    star.hub = member(&mut star.world, "hub", WEB);
+    star.world.run_for(SECOND * 70);
+    star.world.crash("alice");
+    let archive = star.join_with("bob", durable());
+    assert_eq!(read_later(&mut star.world, &archive), orders);
+}
+
+#[test]
+fn a_member_that_publishes_before_it_has_reached_another_is_warned_once() {
+    for is_alone in [false, true] {
+        let (mut star, _alice) = with_friend(&[durable()]);
+        if is_alone {
+            star.world.crash("hub");
+        }
+        let alice = member(&mut star.world, "alice", WEB);
+        collect_warnings(&alice);
+        publish(&mut star.world, &alice, 2);
+        assert_eq!(WARNINGS.take().len(), usize::from(is_alone));
+    }
+}

@@ -1,5 +1,5 @@
 //! A group in which only three members can be reached. `--long` has 100 members, and with
-//! `--nocapture` prints the figures of docs/groups.md.
+//! `--nocapture` prints the figures of docs/benchmarks.md.
 
 use std::collections::BTreeMap;
 

@@ -38,7 +38,7 @@ impl<P: Host> Layer<'_, P> {
             cx.emit(P::warning(format!(
                 "the member {} has been absent for `life_secs`, so its durable subscriptions get \
                  no new publications until it returns: `remove` it if it has left for good",
-                peer.short()
+                self.mail.contacts.describe(peer)
             )));
         }
     }
@@ -57,9 +57,9 @@ impl<P: Host> Layer<'_, P> {
         {
             cx.emit(P::warning(format!(
                 "this peer's durable subscriptions may have missed publications, because the \
-                 member {} had expired or removed it during its absence: raise `life_secs` on all \
-                 members to allow longer absences",
-                peer.short()
+                 member {} had expired or removed it during its absence: to expire later, raise \
+                 `life_secs` on all members",
+                self.mail.contacts.describe(peer)
             )));
         }
     }

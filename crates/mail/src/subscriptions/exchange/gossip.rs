@@ -120,6 +120,20 @@ impl<P: Host> Layer<'_, P> {
             && (pulls.next_periodic.is_none() || pulls.pending_news(self.digest()).is_some())
     }
 
+    /// Warns if the first publication has only the saved records to go by. What it misses cannot be
+    /// counted, because there may be nothing.
+    pub(in crate::subscriptions) fn warn_if_isolated(&mut self, topic: &str, cx: &mut Cx<'_, P>) {
+        if !core::mem::replace(&mut self.state.has_checked_isolation, true)
+            && self.mail.is_in_group()
+            && (self.state.exchanges.all.values()).all(|it| it.acknowledged.is_none())
+        {
+            cx.emit(P::warning(format!(
+                "publishing to {topic:?} before any member of the group has been reached, so members \
+                 that have subscribed while this peer was away get no copy: `connect` to one first"
+            )));
+        }
+    }
+
     /// Returns a member that may know subscribers whose records this peer still lacks.
     pub(in crate::subscriptions) fn better_informed_member(&self) -> Option<Public> {
         let pulls = &self.state.pulls;

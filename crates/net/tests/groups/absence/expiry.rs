@@ -36,7 +36,7 @@ fn a_member_that_returns_is_warned_only_if_it_had_expired() {
                 [("lapsed", 1), ("unconfirmed", 2)].into()
             );
         }
-        let guest = member(&mut star.world, "guest", WEB);
+        let guest = star.join("guest");
         collect_warnings(&guest);
         let room = subscribe(&mut star.world, &guest, durable());
         assert_eq!(read_later(&mut star.world, &room), orders);
