@@ -28,6 +28,12 @@ def test_random_steps_violate_no_rule(seed: int) -> None:
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("seed", [7026, 7027])
+def test_steps_that_once_left_a_stale_copy_violate_no_rule(seed: int) -> None:
+    check(draw(seed, 40))
+
+
+@pytest.mark.long
 def test_a_half_applied_version_is_reverted_when_the_earlier_one_is_published_again() -> None:
     check(
         [

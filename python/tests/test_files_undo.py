@@ -140,8 +140,9 @@ def test_patterns_follow_a_renamed_folder_whose_path_is_used_again(
 def test_an_excluded_folder_stays_excluded_when_it_moves(
     tmp_path: Path, anna: files.BlockingFiles
 ) -> None:
-    course = write(tmp_path / "course", {"w/key/a": "1", "sheet.tmp": "2"})
+    course = write(tmp_path / "term" / "course", {"w/key/a": "1", "sheet.tmp": "2"})
     assert offered(anna, course, "/w/key/", "*.tmp") == set()
+    assert len(offered(anna, course.parent, "!*")) == 2
     (course / "w").rename(course / "w [1]")
     (course / "sheet.tmp").rename(course / "sheet")
     assert offered(anna, course) == offered(anna, course, "/w/key/") == {"sheet"}

@@ -82,6 +82,10 @@ class Publisher:
         """Saves the new patterns, and returns the files that a share may offer."""
         saved = self.patterns.setdefault(folder, [])
         saved += [it for it in given if it not in saved]
+        # An exclusion takes effect when it is repeated, but not against an exception beside it.
+        if given and not given[0].startswith("!"):
+            saved.remove(given[0])
+            saved.insert(saved.index(given[1]) if given[1:] else len(saved), given[0])
         if "!*" in given:
             saved.clear()
         return {

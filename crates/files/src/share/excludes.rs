@@ -196,14 +196,14 @@ impl Excludes {
 }
 
 /// Appends the patterns `given` to the `saved` ones. The last pattern that matches decides, so a
-/// repeated exception takes along the exclusions that were added after it: only a new exception
-/// lifts one.
+/// repeated exception takes along the exclusions that were added after it, unless the command
+/// orders them itself.
 fn merge(saved: &[String], given: &[String]) -> Vec<String> {
     let with_successors = |pattern| {
         let later = saved
             .iter()
             .skip_while(move |it| *it != pattern || !is_negation(it));
-        std::iter::once(pattern).chain(later.filter(|it| !is_negation(it)))
+        std::iter::once(pattern).chain(later.filter(|it| !is_negation(it) && !given.contains(it)))
     };
     let all = saved.iter().chain(given.iter().flat_map(with_successors));
     let mut merged = Vec::new();
@@ -222,20 +222,25 @@ pub(super) fn record(
     excluded: &[String],
 ) {
     let top = resolved(path);
-    saved
-        .excluded
-        .retain(|(entry, _)| !entry.path().starts_with(&top));
-    for entry in excluded.iter().map(|subpath| top.join(subpath)) {
-        saved
-            .excluded
-            .extend(lasting_identity(&entry).map(|it| (RawPath::of(&entry), it)));
-    }
+    let new = BTreeSet::from_iter(excluded.iter().map(|subpath| top.join(subpath)));
+    // A share above or below may still exclude what this one includes.
+    let others = Vec::from_iter(saved.excludes.iter().filter_map(|(folder, patterns)| {
+        let folder = Some(folder.path()).filter(|it| *it != top && overlap(it, &top))?;
+        excluder(&folder, patterns).ok()
+    }));
+    saved.excluded.retain(|(entry, _)| {
+        let entry = entry.path();
+        !entry.starts_with(&top)
+            || !new.contains(&entry) && others.iter().any(|it| it(&entry, !entry.is_file()))
+    });
+    let identified = |entry: &PathBuf| Some((RawPath::of(entry), lasting_identity(entry)?));
+    saved.excluded.extend(new.iter().filter_map(identified));
     let Contents {
         excludes,
         identities,
         ..
     } = saved;
-    let canonical = RawPath::of(&resolved(path));
+    let canonical = RawPath::of(&top);
     let identity = lasting_identity(&canonical.path());
     excludes.retain(|(folder, _)| *folder != canonical);
     identities.retain(|(_, it, _)| Some(it) != identity.as_ref());
