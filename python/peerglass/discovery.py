@@ -34,7 +34,10 @@ class Discovery(Protocol):
     finding: ClassVar[Sequence[type | str] | None] = None
 
     def join(self, contacts: list[Peer], cx: Context) -> None:
-        """Called after the first `start` with a few peers that have joined earlier."""
+        """Called after the first `start` with a few peers that have joined earlier.
+
+        The first peer gets none. If it loses its disk, it gets those that joined through it.
+        """
 
     def announce(self, item: bytes, cx: Context) -> None:
         """Makes this peer findable as a holder of `item`, and ends with `cx.done(ask)`."""

@@ -37,6 +37,7 @@ publishers_from = [0]
 publish_at = 2
 fetchers = 6
 fetch_at = 5
+order = "sequential"
 swarm = true
 """
 ARRIVALS = {"rate": "6 /min", "from": 20}
@@ -46,6 +47,7 @@ def swarm(protocol: Any, leechers: int, size: str = "100 kB", **settings: Any) -
     """Returns a swarm in which p0 publishes, and the others are a group with these settings."""
     group: Any = {"name": "leechers", "range": f"1..{leechers + 1}", **settings}
     film: Any = {"name": "film", "size": size, "publishers": 1, "publishers_from": [0]}
+    film["order"] = "sequential"
     return pg.Scenario(
         protocol=protocol,
         peers=leechers + 1,
@@ -95,6 +97,13 @@ def test_a_leecher_arrives_downloads_seeds_and_leaves(protocol: Any) -> None:
     assert min(starts.values()) > 20
     assert seeding_times(run) == pytest.approx(dict.fromkeys(range(1, 7), 7))
     assert {row["why"] for row in run.rows("kind == down")} == {"leave"}
+    assert (run.summary["crashes"], run.summary["down_at_end"]) == (0, 6)
+    assert "crash" not in str(run)
+
+
+def test_a_peer_that_is_down_at_its_departure_has_crashed() -> None:
+    run = swarm(None, 3, seed_for=100).simulate(capture="off", faults=[pg.crash(1, at=50)])
+    assert (run.summary["crashes"], run.summary["down_at_end"]) == (1, 3)
 
 
 @SWARMS
@@ -258,6 +267,15 @@ def test_each_key_changes_the_hash_by_which_experiments_reuse_runs() -> None:
     changes |= {"group.0.seed_for": None, "join.bootstrap": None}
     labs = [lab, *(lab.but({key: value}) for key, value in changes.items())]
     assert len({it.simulate(capture="off").header["scenario_hash"] for it in labs}) == 6
+
+
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_a_built_in_swarm_without_an_order_warns() -> None:
+    pg.Scenario.from_text(FILE).start()
+    lab = pg.Scenario.from_text(FILE.replace('order = "sequential"', ""))
+    lab.but(protocol=pg.Swarm).start()
+    with pytest.warns(UserWarning, match="`swarm` has no effect: without `order`"):
+        lab.start()
 
 
 def test_seeding_without_downloads_warns() -> None:

@@ -84,7 +84,7 @@ impl<'a, S: Adapter> FaultScheduler<'a, S> {
                     self.adapter.host(self.operations, peer),
                 )));
                 simulation.fault_at(at, peer, PeerFault::Restart { fresh })?;
-                return match rejoin_command(self.adapter, &self.plan.joins, peer) {
+                return match rejoin_command(self.adapter, self.plan, peer, at) {
                     Some(command) => simulation.command_at(at, peer, command),
                     None => Ok(()),
                 };
@@ -108,21 +108,27 @@ impl<'a, S: Adapter> FaultScheduler<'a, S> {
     }
 }
 
-/// Returns the command with which a peer rejoins after it has lost its state, through the contacts
-/// of its first join. The first peer of a file-sharing DHT had none and would stay isolated, so it
-/// gets the peers that joined through it.
+/// Returns the command with which a peer rejoins at `at` after it has lost its state, through the
+/// contacts of its first join. The first peer had none and would stay isolated, so it gets its
+/// *followers*, the peers that join through it.
 pub(crate) fn rejoin_command<S: Adapter>(
     adapter: &S,
-    joins: &[Join],
+    plan: &Schedule<CommandOf<S>>,
     peer: Peer,
+    at: Time,
 ) -> Option<CommandOf<S>> {
+    let joins = &plan.joins;
     let first = joins.get(peer.index()).map_or(&[][..], |it| &it.contacts);
-    if !first.is_empty() || !S::HAS_FILE_WORKLOADS {
+    if !first.is_empty() {
         return adapter.join(first.to_vec());
     }
     let others = (0..).map(Peer).zip(joins);
     let followers = others.filter(|(_, join)| join.contacts.contains(&peer));
-    adapter.join(followers.map(|(follower, _)| follower).collect())
+    // In protocols such as CAN, only a peer without contacts creates the network. It must do so
+    // again if it has admitted no follower. A file-sharing DHT needs no creator.
+    let was_admitted = |join: &Join| join.at < at && plan.is_online(peer, join.at);
+    let members = followers.filter(|(_, join)| S::HAS_FILE_WORKLOADS || was_admitted(join));
+    adapter.join(members.map(|(follower, _)| follower).collect())
 }
 
 /// Returns the adversary for a protocol-independent behaviour, or `None` for any other.

@@ -133,7 +133,7 @@ impl<S: Subject> Live for LiveRun<S> {
                 };
                 deeds.push((*at, *peer, deed));
                 if matches!(what, PeerStrike::Restart { fresh: true })
-                    && let Some(command) = rejoin_command(&self.adapter, &self.plan.joins, *peer)
+                    && let Some(command) = rejoin_command(&self.adapter, &self.plan, *peer, *at)
                 {
                     deeds.push((*at, *peer, Deed::Ask(Box::new(command))));
                 }

@@ -237,8 +237,9 @@ pub(crate) fn write_peers(
     write!(f, "  peers      {joined} joined; ")?;
     match crashes {
         0 if down_at_end == 0 => f.write_str("none went down"),
-        1 => write!(f, "1 crash left {down_at_end} down at the end"),
-        _ => write!(f, "{crashes} crashes left {down_at_end} down at the end"),
+        0 => write!(f, "{down_at_end} down at the end"),
+        1 => write!(f, "1 crash; {down_at_end} down at the end"),
+        _ => write!(f, "{crashes} crashes; {down_at_end} down at the end"),
     }
 }
 

@@ -217,9 +217,10 @@ impl RunRecords {
 }
 
 /// Returns the round-trip seconds of each pair. For one seed they are the same in all protocols,
-/// and on a LAN every pair exchanges messages.
+/// and on a LAN without churn every holder reaches every other peer.
 fn round_trips(seed: u64) -> BTreeMap<(Peer, Peer), f64> {
-    let (_, records) = run("lan", seed);
+    let calm = SCENARIO.replace(r#"mean = "90 s""#, r#"mean = "100 d""#);
+    let (_, records) = run_of(&calm, "lan", seed);
     let mut sent = BTreeMap::new();
     let mut round_trips = BTreeMap::new();
     for record in &records {

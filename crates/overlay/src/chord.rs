@@ -40,7 +40,8 @@
 //! initialisation. This module is not that version: its recovery is tested, not proved.
 //!
 //! Stabilisation cannot merge the two rings that a partition leaves. For that, a peer occasionally
-//! asks one of its bootstrap contacts to look up its successor.
+//! asks one of its bootstrap contacts to look up its successor, and asks the same of contacts that
+//! it has lost.
 //!
 //! # Routing
 //!
@@ -67,6 +68,7 @@ use crate::contacts::{Contacts, change, resume};
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation, refuse};
 use crate::index::{Index, Provided};
 use crate::position::Position;
+use crate::rejoin::Rejoin;
 use lookup::{Lookup, Purpose};
 use table::{FINGERS, Table};
 
@@ -126,8 +128,7 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Chord {
     table: Table,
-    /// The bootstrap contacts.
-    contacts: Vec<Peer>,
+    rejoin: Rejoin,
     /// The sequence number of the last stabilisation request.
     stabilise_seq: u32,
     /// The number of consecutive unanswered stabilisation requests in this period.
@@ -165,9 +166,6 @@ pub enum Timer {
         asked: u32,
     },
 }
-
-/// The maximum number of bootstrap contacts kept.
-const MAX_BOOTSTRAP_CONTACTS: usize = 8;
 
 impl Discovery for Chord {
     const NAME: &'static str = "chord";
@@ -218,7 +216,11 @@ impl Protocol for Chord {
     fn restart(&mut self, cx: &mut Cx<'_, Self>) {
         resume(&self.table, operation::<Self>(0), cx);
         self.finds.clear();
-        self.lookups.clear();
+        for lookup in core::mem::take(&mut self.lookups).values() {
+            if let Some(peer) = lookup.joining_through() {
+                self.rejoin.await_answer(peer);
+            }
+        }
         self.table.predecessor = None;
         self.missed = 0;
         self.start(cx);
@@ -285,6 +287,9 @@ impl Protocol for Chord {
             Timer::Late { lookup: id, asked } => {
                 let lookup = self.lookups.get(&id).filter(|lookup| lookup.asked == asked);
                 let late = lookup.and_then(|lookup| lookup.waiting);
+                if let Some(peer) = lookup.and_then(Lookup::joining_through) {
+                    self.rejoin.await_answer(peer);
+                }
                 if let Some(late) = late {
                     // Fingers are only shortcuts, so one timeout is enough to drop one.
                     self.edit(cx, |table, _| {
@@ -299,10 +304,8 @@ impl Protocol for Chord {
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         let Config { things, finds, .. } = *cx.config();
         match command {
-            Command::Join { mut contacts } => {
-                contacts.retain(|peer| *peer != cx.me());
-                contacts.truncate(MAX_BOOTSTRAP_CONTACTS);
-                self.contacts = contacts;
+            Command::Join { contacts } => {
+                self.rejoin.set_bootstrap(&contacts, cx.me());
                 self.bootstrap(cx);
             }
             Command::Announce { number, thing } => {
@@ -328,7 +331,6 @@ impl Protocol for Chord {
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         self.evict(peer, cx);
-        self.contacts.retain(|known| *known != peer);
         let waits = |(_, lookup): &(&u32, &Lookup)| lookup.waiting.is_some_and(|s| s.peer == peer);
         let waiting = self.lookups.iter().filter(waits);
         for id in waiting.map(|(id, _)| *id).collect::<Vec<_>>() {
@@ -339,8 +341,8 @@ impl Protocol for Chord {
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         let before = self.table.predecessor.map(|(peer, _)| peer);
         let all = self.table.known().chain(before);
-        all.chain(self.contacts.iter().copied())
-            .for_each(&mut *visit);
+        all.for_each(&mut *visit);
+        self.rejoin.peers(visit);
         self.lookups
             .values()
             .for_each(|lookup| lookup.peers(&mut *visit));
@@ -431,6 +433,9 @@ impl Chord {
         let Some(step) = lookup.waiting.take_if(|step| step.peer == from) else {
             return;
         };
+        if lookup.purpose == Purpose::Rejoin {
+            self.rejoin.answered(from);
+        }
         holders.retain(|holder| *holder != me);
         if let Purpose::Find(find) = lookup.purpose
             && !holders.is_empty()
@@ -493,6 +498,7 @@ impl Chord {
                 owners.extend(&self.table.successors);
                 self.set_successors(owners, cx);
             }
+            Purpose::Rejoin => self.merge_rings(owners, cx),
             Purpose::Finger(number) => {
                 if let Some(owner) = owners.first().filter(|owner| **owner != cx.me()) {
                     self.edit(cx, |table, _| table.fingers.insert(number, *owner));

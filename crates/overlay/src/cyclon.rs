@@ -36,8 +36,8 @@
 //! Cyclon costs more than a distributed hash table and far less than a flood. It has no structure
 //! that could break, and could support keyword search as well as exact names. The network size must
 //! be known approximately ([`Config::peers`]); a scenario supplies it. Shuffling cannot merge two
-//! partitions that have forgotten each other. Computed by `tests/discovery/cyclon.rs` of this
-//! crate, for 1,000 peers and q = 2:
+//! partitions that have forgotten each other, so a peer also retries its last few silent partners.
+//! Computed by `tests/discovery/cyclon.rs` of this crate, for 1,000 peers and q = 2:
 //!
 //! | activity | messages |
 //! |---|---|
@@ -53,6 +53,7 @@ use peerglass_core::{Cx, Describe, Key, Peer, Protocol, Show};
 use crate::contacts::{Contacts, change, resume};
 use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation, refuse};
 use crate::index::{Index, Provided};
+use crate::rejoin::Rejoin;
 use crate::show::{draw_links, show_set};
 use view::View;
 use wire::MAX_LIST_LEN;
@@ -127,8 +128,7 @@ impl Config {
 #[derive(Clone, Debug, Default)]
 pub struct Cyclon {
     view: View,
-    /// The bootstrap contacts, used when the view is empty.
-    contacts: Vec<Peer>,
+    rejoin: Rejoin,
     /// The partner of the pending shuffle, and the entries sent to it.
     partner: Option<(Peer, Vec<Entry>)>,
     /// The number of back-to-back shuffles left to fill the view after joining.
@@ -152,8 +152,6 @@ pub enum Timer {
     },
 }
 
-/// The maximum number of bootstrap contacts kept.
-const MAX_BOOTSTRAP_CONTACTS: usize = 8;
 /// The maximum number of back-to-back shuffles after a new peer's first one.
 const FAST_SHUFFLES: u32 = 5;
 /// The fan-out of announcements and queries.
@@ -198,6 +196,7 @@ impl Protocol for Cyclon {
     fn restart(&mut self, cx: &mut Cx<'_, Self>) {
         resume(&self.view, operation::<Self>(0), cx);
         self.finds.clear();
+        self.note_unanswered();
         self.partner = None;
         self.start(cx);
     }
@@ -210,12 +209,16 @@ impl Protocol for Cyclon {
                 cx.send(from, Message::Shuffled { entries: back });
             }
             Message::Shuffled { entries } => {
+                let is_back = self.rejoin.answered(from);
                 if let Some((_, sent)) = self.partner.take_if(|(partner, _)| *partner == from) {
                     self.merge(&entries, &sent, cx);
                     if self.fast_shuffles > 0 && self.view.len() < cx.config().swapped() {
                         self.fast_shuffles -= 1;
                         self.shuffle(cx);
                     }
+                } else if is_back {
+                    let replaced = self.view.sample(entries.len(), cx.rng());
+                    self.merge(&entries, &replaced, cx);
                 }
             }
             Message::Announce {
@@ -277,9 +280,8 @@ impl Protocol for Cyclon {
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         let Config { things, finds, .. } = *cx.config();
         match command {
-            Command::Join { mut contacts } => {
-                contacts.truncate(MAX_BOOTSTRAP_CONTACTS);
-                self.contacts = contacts;
+            Command::Join { contacts } => {
+                self.rejoin.set_bootstrap(&contacts, cx.me());
                 self.fast_shuffles = FAST_SHUFFLES;
                 self.shuffle(cx);
             }
@@ -306,11 +308,12 @@ impl Protocol for Cyclon {
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         self.edit(cx, |view| view.forget(peer));
+        self.rejoin.await_answer(peer);
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
-        let contacts = self.contacts.iter().copied();
-        self.view.peers().chain(contacts).for_each(&mut *visit);
+        self.view.peers().for_each(&mut *visit);
+        self.rejoin.peers(visit);
         if let Some((partner, sent)) = &self.partner {
             visit(*partner);
             sent.iter().for_each(|entry| visit(entry.peer));
@@ -348,9 +351,14 @@ impl Cyclon {
             period, refresh, ..
         } = *cx.config();
         cx.wake_in(period, Timer::Period);
+        for peer in self.rejoin.on_period() {
+            let entries = self.offer(cx);
+            cx.send(peer, Message::Shuffle { entries });
+        }
         self.shuffle(cx);
         let now = cx.now();
         self.index.expire(now, refresh.saturating_mul(3));
+        self.provided.fail_overdue(cx);
         let due = self.provided.due(now, refresh, MAX_LIST_LEN);
         if !due.is_empty() {
             self.send_announcement(&due, cx);
@@ -360,24 +368,35 @@ impl Cyclon {
     /// Starts a shuffle with the peer of the oldest entry. The entry is removed, so a departed peer
     /// drops out of the view.
     fn shuffle(&mut self, cx: &mut Cx<'_, Self>) {
+        self.note_unanswered();
         if self.view.is_empty() {
-            let contacts = self.contacts.iter();
-            let contacts = contacts.map(|peer| Entry {
-                peer: *peer,
-                age: 0,
-            });
+            let contacts = self.rejoin.bootstrap().into_iter();
+            let contacts = contacts.map(|peer| Entry { peer, age: 0 });
             self.merge(&contacts.collect::<Vec<_>>(), &[], cx);
         }
         let Some(partner) = self.edit(cx, View::age_and_pop_oldest) else {
             return;
         };
+        let entries = self.offer(cx);
+        self.partner = Some((partner, entries.clone()));
+        cx.send(partner, Message::Shuffle { entries });
+    }
+
+    /// Returns the entries of a shuffle: a sample of the view, and a new entry for this peer.
+    fn offer(&self, cx: &mut Cx<'_, Self>) -> Vec<Entry> {
         let others = cx.config().swapped() - 1;
         let mut entries = self.view.sample(others, cx.rng());
         let peer = cx.me();
         let age = 0;
         entries.push(Entry { peer, age });
-        self.partner = Some((partner, entries.clone()));
-        cx.send(partner, Message::Shuffle { entries });
+        entries
+    }
+
+    /// Treats the partner of an unanswered shuffle as a lost contact.
+    fn note_unanswered(&mut self) {
+        if let Some((partner, _)) = self.partner {
+            self.rejoin.await_answer(partner);
+        }
     }
 }
 

@@ -124,8 +124,9 @@ pub enum Event {
         /// The number of queries that this peer itself sent.
         asked: u32,
     },
-    /// A search has ended without finding a provider, or a request was refused: the peer is at its
-    /// limit of pending searches or of announced items.
+    /// A search has ended without finding a provider, an announcement was not acknowledged in time,
+    /// or a request was refused: the peer is at its limit of pending searches or of announced
+    /// items. An unacknowledged item is still announced again later.
     NotFound {
         /// The id of the `Find` or `Announce` request.
         number: u64,

@@ -36,6 +36,7 @@ use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
 use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol, Show};
 
 use crate::discovery::Parameter;
+use crate::rejoin::Rejoin;
 use crate::show::show_set;
 use crate::wire::{add_peer, put_peers};
 
@@ -90,8 +91,7 @@ pub struct HyParView {
     passive: Vec<Peer>,
     /// The entries sent in the last shuffle. They are evicted first from a full passive view.
     last_shuffled: Vec<Peer>,
-    /// The bootstrap contacts, used when both views are empty.
-    contacts: Vec<Peer>,
+    rejoin: Rejoin,
     /// The number of `Disconnect` messages from non-neighbours since the last heartbeat.
     stale_disconnects: u32,
 }
@@ -114,8 +114,6 @@ const SHUFFLE_ACTIVE: usize = 3;
 const SHUFFLE_PASSIVE: usize = 4;
 /// The maximum length of a list of peers in a message.
 const MAX_LIST_LEN: usize = 20;
-/// The maximum number of bootstrap contacts kept.
-const MAX_BOOTSTRAP_CONTACTS: usize = 8;
 
 /// A message between peers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -131,8 +129,8 @@ pub enum Message {
     },
     /// Asks the receiver to add the sender to its active view.
     Neighbour {
-        /// Whether the sender's active view is empty. Such a high-priority request is always
-        /// accepted.
+        /// Whether the sender's active view is empty, or it is joining again. Such a high-priority
+        /// request is always accepted.
         alone: bool,
     },
     /// The sender has added the receiver to its active view.
@@ -201,6 +199,7 @@ impl Protocol for HyParView {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        let is_back = self.rejoin.answered(from);
         match message {
             Message::Join => {
                 self.accept(from, cx);
@@ -219,6 +218,10 @@ impl Protocol for HyParView {
                 }
             }
             Message::Accept | Message::Ping => {
+                if is_back {
+                    // This may be the only link between two parts of the overlay.
+                    self.make_room(from, cx);
+                }
                 if self.has_room(from, cx) {
                     self.admit(from, cx);
                 } else {
@@ -243,10 +246,14 @@ impl Protocol for HyParView {
                 let missed = self.active.iter().filter(|link| link.missed >= MAX_MISSED);
                 for peer in missed.map(|link| link.peer).collect::<Vec<_>>() {
                     self.evict(peer, cx);
+                    self.rejoin.await_answer(peer);
                 }
                 for link in &mut self.active {
                     link.missed += 1;
                     cx.send(link.peer, Message::Ping);
+                }
+                for peer in self.rejoin.on_period() {
+                    cx.send(peer, Message::Neighbour { alone: true });
                 }
                 self.request_neighbours(cx);
             }
@@ -263,14 +270,15 @@ impl Protocol for HyParView {
         self.passive.retain(|known| *known != peer);
         if self.is_neighbour(peer) {
             self.evict(peer, cx);
+            self.rejoin.await_answer(peer);
             self.request_neighbours(cx);
         }
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         let others = self.passive.iter().chain(&self.last_shuffled);
-        let others = others.chain(&self.contacts).copied();
-        self.iter().chain(others).for_each(visit);
+        self.iter().chain(others.copied()).for_each(&mut *visit);
+        self.rejoin.peers(visit);
     }
 
     fn show(&self, config: &Config, show: &mut Show<'_>) {
@@ -284,14 +292,11 @@ impl Protocol for HyParView {
 impl HyParView {
     /// Joins the overlay through the bootstrap peers `contacts`.
     pub fn join(&mut self, contacts: &[Peer], cx: &mut Cx<'_, Self>) {
-        self.contacts = contacts
-            .iter()
-            .copied()
-            .take(MAX_BOOTSTRAP_CONTACTS)
-            .collect();
+        self.rejoin.set_bootstrap(contacts, cx.me());
         self.add_passive(contacts, cx);
         if let Some(contact) = cx.rng().pick(&self.passive).copied() {
             cx.send(contact, Message::Join);
+            self.rejoin.await_answer(contact);
         }
     }
 
@@ -314,12 +319,18 @@ impl HyParView {
         self.active.len() < cx.config().active.max(1) as usize || self.is_neighbour(peer)
     }
 
-    /// Adds `peer` to the active view and sends it `Accept`. Evicts a random neighbour if the view
-    /// is full.
+    /// Adds `peer` to the active view and sends it `Accept`.
     fn accept(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if peer == cx.me() {
             return;
         }
+        self.make_room(peer, cx);
+        self.admit(peer, cx);
+        cx.send(peer, Message::Accept);
+    }
+
+    /// Evicts a random neighbour if the active view has no slot for `peer`.
+    fn make_room(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if !self.has_room(peer, cx) {
             let at = cx.rng().index(self.active.len());
             let other = self.active[at].peer;
@@ -327,8 +338,6 @@ impl HyParView {
             cx.send(other, Message::Disconnect);
             self.add_passive(&[other], cx);
         }
-        self.admit(peer, cx);
-        cx.send(peer, Message::Accept);
     }
 
     /// Adds `peer` to the active view, or resets its count of missed heartbeats.
@@ -375,12 +384,15 @@ impl HyParView {
         let missing = (cx.config().active as usize).saturating_sub(self.active.len());
         let alone = self.active.is_empty();
         if alone && self.passive.is_empty() {
-            self.add_passive(&self.contacts.clone(), cx);
+            self.add_passive(&self.rejoin.bootstrap(), cx);
         }
         for _ in 0..missing.min(self.passive.len()) {
             let at = cx.rng().index(self.passive.len());
             let peer = self.passive.swap_remove(at);
             cx.send(peer, Message::Neighbour { alone });
+            if alone {
+                self.rejoin.await_answer(peer);
+            }
         }
     }
 

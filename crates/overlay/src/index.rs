@@ -10,6 +10,9 @@ use peerglass_core::{Cx, Key, Peer, Time};
 
 use crate::discovery::{Discovery, Event};
 
+/// The time after which an unacknowledged `Announce` request is overdue.
+const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The providers of each item, with the time of their last announcement.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Index {
@@ -75,8 +78,10 @@ pub(crate) struct Provided(BTreeMap<Key, Announcement>);
 struct Announcement {
     /// The time of the last announcement.
     at: Time,
-    /// The ids of the unacknowledged `Announce` requests, oldest first.
-    requests: Vec<u64>,
+    /// True from a request until the next acknowledgement, even if the request has failed.
+    is_unacknowledged: bool,
+    /// The ids of the pending `Announce` requests with their times, oldest first.
+    requests: Vec<(u64, Time)>,
 }
 
 impl Provided {
@@ -87,7 +92,8 @@ impl Provided {
         if has_room {
             let announcement = self.0.entry(item).or_default();
             announcement.at = at;
-            announcement.requests.push(number);
+            announcement.is_unacknowledged = true;
+            announcement.requests.push((number, at));
         }
         has_room
     }
@@ -101,7 +107,7 @@ impl Provided {
     }
 
     pub(crate) fn is_unacknowledged(&self, item: Key) -> bool {
-        self.0.get(&item).is_some_and(|it| !it.requests.is_empty())
+        self.0.get(&item).is_some_and(|it| it.is_unacknowledged)
     }
 
     /// Marks an item's announcement as acknowledged, and ends each of its pending requests.
@@ -111,16 +117,41 @@ impl Provided {
         }
     }
 
+    /// Fails an item's pending requests after `asked` attempts. The item is still re-announced.
+    pub(crate) fn fail<P: Discovery>(&mut self, item: Key, asked: u32, cx: &mut Cx<'_, P>) {
+        if let Some(announcement) = self.0.get_mut(&item) {
+            for (number, _) in announcement.requests.drain(..) {
+                cx.emit(Event::NotFound { number, asked });
+            }
+        }
+    }
+
+    /// Fails all overdue requests. Their items are still re-announced.
+    pub(crate) fn fail_overdue<P: Discovery>(&mut self, cx: &mut Cx<'_, P>) {
+        let now = cx.now();
+        let is_overdue = |(_, at): &mut (u64, Time)| now.since(*at) >= ANNOUNCE_TIMEOUT;
+        for announcement in self.0.values_mut() {
+            for (number, _) in announcement.requests.extract_if(.., is_overdue) {
+                cx.emit(Event::NotFound { number, asked: 0 });
+            }
+        }
+    }
+
+    /// Marks an item as acknowledged, and returns the ids of the requests that waited for that.
     fn take_requests(&mut self, item: Key) -> Vec<u64> {
-        let announcement = self.0.get_mut(&item);
-        announcement.map_or_else(Vec::new, |it| core::mem::take(&mut it.requests))
+        let Some(announcement) = self.0.get_mut(&item) else {
+            return Vec::new();
+        };
+        announcement.is_unacknowledged = false;
+        let requests = core::mem::take(&mut announcement.requests);
+        requests.into_iter().map(|(number, _)| number).collect()
     }
 
     /// Returns up to `limit` items to re-announce, and marks them as announced now. An item is due
     /// if it is unacknowledged or was last announced at least `refresh` ago.
     pub(crate) fn due(&mut self, now: Time, refresh: Duration, limit: usize) -> Vec<Key> {
         let is_due = |announcement: &Announcement| {
-            !announcement.requests.is_empty() || now.since(announcement.at) >= refresh
+            announcement.is_unacknowledged || now.since(announcement.at) >= refresh
         };
         let due = self
             .0

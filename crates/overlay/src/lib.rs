@@ -48,6 +48,7 @@ mod contacts;
 mod index;
 mod position;
 mod recent;
+mod rejoin;
 mod show;
 mod wire;
 

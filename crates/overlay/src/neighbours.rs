@@ -30,6 +30,7 @@ use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
 use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol, Show};
 
 use crate::discovery::Parameter;
+use crate::rejoin::Rejoin;
 use crate::show::{draw_links, show_set};
 use crate::wire::{add_peer, put_peers};
 
@@ -74,6 +75,7 @@ pub struct Neighbours {
     links: Vec<Link>,
     /// Peers to try when a neighbour is needed.
     candidates: Vec<Peer>,
+    rejoin: Rejoin,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -93,7 +95,8 @@ const MAX_LIST_LEN: usize = 5;
 pub enum Message {
     /// Asks the receiver to become a neighbour.
     Connect {
-        /// Whether the sender has no neighbours, in which case a full receiver evicts a neighbour.
+        /// Whether the sender has no neighbours or is joining again. A full receiver then evicts a
+        /// neighbour.
         alone: bool,
     },
     /// Accepts a `Connect` request.
@@ -139,6 +142,7 @@ impl Protocol for Neighbours {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        self.rejoin.answered(from);
         let others = match message {
             Message::Connect { alone } => {
                 let others = self.others(from, MAX_LIST_LEN, cx);
@@ -178,13 +182,17 @@ impl Protocol for Neighbours {
         cx.wake_in(cx.config().period, Period);
         let missed = self.links.iter().filter(|link| link.missed >= MAX_MISSED);
         for peer in missed.map(|link| link.peer).collect::<Vec<_>>() {
-            self.evict(peer, cx);
+            self.on_failure(peer, cx);
         }
         for at in 0..self.links.len() {
             self.links[at].missed += 1;
             let peer = self.links[at].peer;
             let others = self.others(peer, 1, cx);
             cx.send(peer, Message::Ping { others });
+        }
+        for peer in self.rejoin.on_period() {
+            // This may be the only link between two parts of the graph, so it must not be refused.
+            cx.send(peer, Message::Connect { alone: true });
         }
         self.request_neighbours(cx);
     }
@@ -193,11 +201,14 @@ impl Protocol for Neighbours {
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         self.candidates.retain(|known| *known != peer);
-        self.evict(peer, cx);
+        if self.iter().any(|known| known == peer) {
+            self.on_failure(peer, cx);
+        }
     }
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         self.iter().for_each(&mut *visit);
+        self.rejoin.peers(visit);
         self.candidates.iter().copied().for_each(visit);
     }
 
@@ -210,6 +221,7 @@ impl Protocol for Neighbours {
 impl Neighbours {
     /// Starts looking for neighbours among the bootstrap peers `contacts`.
     pub fn join(&mut self, contacts: Vec<Peer>, cx: &mut Cx<'_, Self>) {
+        self.rejoin.set_bootstrap(&contacts, cx.me());
         self.add_candidates(contacts, cx);
         self.request_neighbours(cx);
     }
@@ -231,6 +243,15 @@ impl Neighbours {
             cx.link_step(LINKS, |step| step.named("admit").with("peer", peer));
         }
         has_room
+    }
+
+    /// Drops a neighbour that is silent or unreachable.
+    fn on_failure(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        self.evict(peer, cx);
+        self.rejoin.await_answer(peer);
+        if self.links.is_empty() {
+            self.add_candidates(self.rejoin.bootstrap(), cx);
+        }
     }
 
     fn evict(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
@@ -272,6 +293,9 @@ impl Neighbours {
             let at = cx.rng().index(self.candidates.len());
             let peer = self.candidates.swap_remove(at);
             let alone = self.links.is_empty();
+            if alone {
+                self.rejoin.await_answer(peer);
+            }
             cx.send(peer, Message::Connect { alone });
         }
     }

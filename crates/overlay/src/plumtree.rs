@@ -422,6 +422,7 @@ impl Plumtree {
         let refresh = cx.config().refresh;
         self.index.expire(now, refresh.saturating_mul(3));
         self.news.expire(now, CACHE_LIFETIME);
+        self.provided.fail_overdue(cx);
         let due = self.provided.due(now, refresh, MAX_LIST_LEN);
         if !due.is_empty() {
             self.broadcast(due, cx);

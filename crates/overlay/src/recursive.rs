@@ -58,6 +58,7 @@ use crate::discovery::{Command, Discovery, Event, Finds, Parameter, operation, r
 use crate::index::{Index, Provided};
 use crate::position::Position;
 use crate::recent::Recent;
+use crate::rejoin::Rejoin;
 use forwarding::Sent;
 use lookup::{Lookup, Purpose};
 use table::Table;
@@ -123,8 +124,7 @@ impl Default for Config {
 #[derive(Clone, Debug, Default)]
 pub struct Recursive {
     table: Table,
-    /// The bootstrap contacts.
-    contacts: Vec<Peer>,
+    rejoin: Rejoin,
     /// The next bucket to refresh.
     bucket: u32,
     /// The number of lookups for this peer's own key that `refresh_bucket` has started since
@@ -167,8 +167,6 @@ pub enum Timer {
     },
 }
 
-/// The maximum number of bootstrap contacts kept.
-const MAX_BOOTSTRAP_CONTACTS: usize = 8;
 /// The maximum number of items re-announced per period.
 const MAX_REANNOUNCED: usize = 50;
 
@@ -217,6 +215,9 @@ impl Protocol for Recursive {
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
         self.mark_seen(from, cx);
+        if self.rejoin.answered(from) {
+            self.explore_through(from, cx);
+        }
         match message {
             Message::Ping { packet } => {
                 let finds = false;
@@ -271,13 +272,16 @@ impl Protocol for Recursive {
                     self.edit(cx, |table, position, _| {
                         table.record_timeout(sent.to, position)
                     });
+                    if !self.table.knows(sent.to, Position::of(cx)) {
+                        self.rejoin.await_answer(sent.to);
+                    }
                     self.reroute(sent, cx);
                 }
             }
             Timer::Unanswered { lookup: id, tried } => {
                 let lookup = self.lookups.get(&id);
                 if lookup.is_some_and(|lookup| lookup.tried == tried) {
-                    self.send_query(id, cx);
+                    self.send_query(id, None, cx);
                 }
             }
         }
@@ -286,10 +290,8 @@ impl Protocol for Recursive {
     fn on_command(&mut self, command: Command, cx: &mut Cx<'_, Self>) {
         let Config { things, finds, .. } = *cx.config();
         match command {
-            Command::Join { mut contacts } => {
-                contacts.retain(|peer| *peer != cx.me());
-                contacts.truncate(MAX_BOOTSTRAP_CONTACTS);
-                self.contacts = contacts;
+            Command::Join { contacts } => {
+                self.rejoin.set_bootstrap(&contacts, cx.me());
                 self.self_lookups = 0;
                 self.refresh_bucket(cx);
             }
@@ -315,7 +317,7 @@ impl Protocol for Recursive {
     }
 
     fn on_unreachable(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
-        self.contacts.retain(|known| *known != peer);
+        self.rejoin.await_answer(peer);
         self.edit(cx, |table, position, _| table.forget(peer, position));
         let lost = self.sent.iter().filter(|(_, sent)| sent.to == peer);
         for packet in lost.map(|(packet, _)| *packet).collect::<Vec<_>>() {
@@ -327,8 +329,8 @@ impl Protocol for Recursive {
 
     fn peers(&self, visit: &mut dyn FnMut(Peer)) {
         let known = self.table.contacts().into_iter();
-        let contacts = self.contacts.iter().copied();
-        known.chain(contacts).for_each(&mut *visit);
+        known.for_each(&mut *visit);
+        self.rejoin.peers(visit);
         self.sent.values().for_each(|sent| sent.peers(&mut *visit));
         self.index.peers(visit);
     }
@@ -375,13 +377,18 @@ impl Recursive {
         })
     }
 
-    /// Pings the least recently seen contact, expires old records, and re-announces due items.
+    /// Pings the least recently seen contact and the silent peers that are due, expires old
+    /// records, and re-announces due items.
     fn on_period(&mut self, cx: &mut Cx<'_, Self>) {
         let Config { ping, refresh, .. } = *cx.config();
         cx.wake_in(ping, Timer::Ping);
         if let Some(peer) = self.table.least_recently_seen() {
             self.send(peer, None, cx);
         }
+        for peer in self.rejoin.on_period() {
+            self.send(peer, None, cx);
+        }
+        self.provided.fail_overdue(cx);
         let now = cx.now();
         self.index.expire(now, refresh.saturating_mul(3));
         for thing in self.provided.due(now, refresh, MAX_REANNOUNCED) {

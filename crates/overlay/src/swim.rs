@@ -77,6 +77,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::{Cx, Operation, Peer, Protocol, Saved, Show};
 
+use crate::rejoin::Rejoin;
 use absent::Absent;
 pub use message::{Belief, Body, Command, Event, MOST_NEWS, Message, News, Status, Timer};
 pub use wire::Wire;
@@ -137,6 +138,7 @@ pub struct Swim {
     rumours: Vec<Rumour>,
     /// The bootstrap contact from the `Join` command.
     contact: Option<Peer>,
+    rejoin: Rejoin,
     /// The number of periods until a higher member count may trigger another list request.
     list_cooldown: u32,
     /// True once a membership list has been received.
@@ -241,6 +243,7 @@ impl Protocol for Swim {
                 self.list_cooldown = self.list_cooldown.saturating_sub(1);
                 self.finish_probe(cx);
                 self.request_members(cx);
+                self.retry_contact(cx);
                 self.ping_next(cx);
             }
             Timer::Late { number } => self.probe_indirectly(number, cx),
@@ -276,6 +279,7 @@ impl Protocol for Swim {
         let rumours = self.rumours.iter().map(|rumour| rumour.news.peer);
         rumours.for_each(&mut *visit);
         let probed = self.probe.iter().map(|probe| probe.target);
+        self.rejoin.peers(visit);
         probed.chain(self.contact).for_each(visit);
     }
 
@@ -518,6 +522,19 @@ impl Swim {
         };
         if let Some(asked) = asked {
             self.send(asked, Body::Join, cx);
+        }
+    }
+
+    /// Asks the bootstrap contact again while the list lacks it: a list from peers that joined
+    /// through this one describes a separate group. Once it is listed, the probes reach it.
+    fn retry_contact(&mut self, cx: &mut Cx<'_, Self>) {
+        let is_missing = |peer: &Peer| *peer != cx.me() && !self.members.contains_key(peer);
+        match self.contact.filter(is_missing) {
+            Some(contact) if self.has_list => self.rejoin.await_answer(contact),
+            _ => self.rejoin = Rejoin::default(),
+        }
+        for peer in self.rejoin.on_period() {
+            self.send(peer, Body::Join, cx);
         }
     }
 

@@ -208,10 +208,11 @@ impl Protocol for Tracker {
                     self.announce(thing, 1, cx);
                 }
             }
-            // After `tries` attempts, the next refresh retries.
+            // After `tries` attempts the request fails, and the next refresh retries.
             Timer::NotNoted { thing, tried } => {
-                let is_unacknowledged = self.provided.is_unacknowledged(thing);
-                if is_unacknowledged && tried < cx.config().tries {
+                if tried >= cx.config().tries {
+                    self.provided.fail(thing, tried, cx);
+                } else if self.provided.is_unacknowledged(thing) {
                     self.announce(thing, tried + 1, cx);
                 }
             }

@@ -18,6 +18,7 @@ impl Scenario {
         unused.by_protocol();
         unused.in_network();
         unused.in_contents();
+        unused.in_swarms();
         unused.in_groups();
         unused.in_behaviours();
         unused.warnings
@@ -146,6 +147,28 @@ impl<'a> Unused<'a> {
             ];
             let why = "the content has no `fetchers`";
             self.report(Table::nth("content", i), &keys, why);
+        }
+    }
+
+    /// Reports swarms that have the sequential order only by default. Other protocols than the
+    /// built-in one choose their own order.
+    fn in_swarms(&mut self) {
+        let scenario = self.scenario;
+        if !scenario.registry_entry().shares_files() {
+            return;
+        }
+        for (i, content) in scenario.content.iter().enumerate() {
+            let table = Table::nth("content", i);
+            let fetch = Operation::Fetch(Item::Content(content.name.clone()));
+            let has_crowd =
+                content.fetchers > 1 || scenario.workload.iter().any(|it| it.what == fetch);
+            let lacks_order = content.swarm
+                && has_crowd
+                && content.order == BlockOrder::Sequential
+                && !scenario.origin.has_key(table, "order");
+            let why = "without `order`, fetchers that begin together have no blocks to exchange; \
+                       set order = \"rarest-first\", or \"sequential\" to keep the default";
+            self.report(table, &[("swarm", lacks_order)], why);
         }
     }
 

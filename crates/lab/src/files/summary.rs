@@ -65,7 +65,7 @@ impl Summary {
             seconds: simulation.now().as_secs_f64(),
             peers,
             down_at_end: peers - contacts.len(),
-            crashes: simulation.stats().crashes,
+            crashes: measured.crashes(),
             mean_contacts: mean(&contacts).unwrap_or(0.0),
             contents: (catalogue.named(scenario))
                 .filter_map(|(n, name)| measured.content(n, name, catalogue))
@@ -362,6 +362,19 @@ impl<'a, R: Recorder, S: StoresAnswers> Measured<'a, R, S> {
     /// Returns whether `peer` was offline at `at`, and so never received a command issued then.
     fn is_absent(&self, peer: Peer, at: Time) -> bool {
         !self.plan.is_online(peer, at) || self.has_left(peer, at)
+    }
+
+    /// Counts the crashes. The engine's count includes the departures after `seed_for`.
+    fn crashes(&self) -> u64 {
+        let simulation = self.simulation;
+        let left_while_up = |peer: &Peer| {
+            let departure = simulation.host(*peer).and_then(|host| host.leaves_at());
+            departure.is_some_and(|at| at <= simulation.now() && self.plan.is_online(*peer, at))
+        };
+        let peers = (0..self.plan.joins.len() as u32).map(Peer);
+        let down = peers.filter(|peer| !simulation.alive(*peer));
+        let departures = down.filter(left_while_up).count() as u64;
+        simulation.stats().crashes.saturating_sub(departures)
     }
 
     fn has_left(&self, peer: Peer, at: Time) -> bool {

@@ -131,6 +131,13 @@ impl Origin {
         }
     }
 
+    /// Returns whether the file has `key` in `table`, even if with its default value.
+    pub(crate) fn has_key(&self, table: Table<'_>, key: &str) -> bool {
+        // A missing key, such as the empty one, has the offset of its table.
+        DeTable::parse(&self.text)
+            .is_ok_and(|top| offset(top.get_ref(), table, key) != offset(top.get_ref(), table, ""))
+    }
+
     /// Returns the line of `key` in `table`. Falls back to the table's own line, then to line 1.
     pub(crate) fn line_of(&self, table: Table<'_>, key: &str) -> usize {
         let offset = DeTable::parse(&self.text)

@@ -13,6 +13,8 @@ use crate::position::Position;
 pub(super) enum Purpose {
     /// Find this peer's successor.
     Successor,
+    /// Find this peer's successor on the ring of a peer that was silent.
+    Rejoin,
     /// Update the finger with this index.
     Finger(u32),
     /// Store a provider record for this peer at the key's owners.
@@ -157,6 +159,12 @@ impl Lookup {
         self.asked += u32::from(next.is_some());
         self.waiting = next;
         next
+    }
+
+    /// Returns the peer whose response is outstanding, if the lookup is for this peer's successor.
+    pub(super) fn joining_through(&self) -> Option<Peer> {
+        let is_join = matches!(self.purpose, Purpose::Successor | Purpose::Rejoin);
+        self.waiting.filter(|_| is_join).map(|step| step.peer)
     }
 
     pub(super) fn peers(&self, visit: &mut dyn FnMut(Peer)) {

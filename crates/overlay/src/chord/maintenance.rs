@@ -24,6 +24,11 @@ impl Chord {
         self.table.predecessor = self.table.predecessor.filter(is_alive);
         self.missed = 0;
         self.stabilise(cx);
+        for peer in self.rejoin.on_period() {
+            let next = Position::of(cx).finger(0);
+            self.start_lookup(next, Purpose::Rejoin, Some(peer), cx);
+        }
+        self.provided.fail_overdue(cx);
         self.index.expire(now, refresh.saturating_mul(3));
         for thing in self.provided.due(now, refresh, MAX_REANNOUNCED) {
             self.start_lookup(thing, Purpose::Announce, None, cx);
@@ -84,13 +89,26 @@ impl Chord {
             self.missed = 0;
         }
         self.edit(cx, |table, _| table.forget(peer));
+        self.rejoin.await_answer(peer);
+    }
+
+    /// Links this peer to `found`, its successors on what may be another ring. Stabilisation then
+    /// merges the two rings from this point.
+    pub(super) fn merge_rings(&mut self, mut found: Vec<Peer>, cx: &mut Cx<'_, Self>) {
+        let next = found.iter().copied().find(|peer| *peer != cx.me());
+        found.extend(&self.table.successors);
+        self.set_successors(found, cx);
+        // If this ring has a closer successor, the other ring must adopt this peer instead.
+        if let Some(next) = next.filter(|next| self.table.successors.first() != Some(next)) {
+            cx.send(next, Message::Stabilise);
+        }
     }
 
     /// Looks up this peer's successor through a bootstrap contact, or else through any known peer.
     /// The result may be a peer that is unknown on this ring, as after a partition.
     pub(super) fn bootstrap(&mut self, cx: &mut Cx<'_, Self>) {
         let known: Vec<Peer> = self.table.known().collect();
-        let contact = cx.rng().pick(&self.contacts).copied();
+        let contact = cx.rng().pick(&self.rejoin.bootstrap()).copied();
         let contact = contact.or_else(|| cx.rng().pick(&known).copied());
         if contact.is_some() {
             let next = Position::of(cx).finger(0);

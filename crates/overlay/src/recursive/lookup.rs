@@ -32,6 +32,21 @@ const CONTACTS_PER_REFRESH: usize = 2;
 
 impl Recursive {
     pub(super) fn start_lookup(&mut self, key: Key, purpose: Purpose, cx: &mut Cx<'_, Self>) {
+        self.start_lookup_at(None, key, purpose, cx);
+    }
+
+    /// Looks up this peer's own key through `peer`, which may know another part of the network.
+    pub(super) fn explore_through(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
+        self.start_lookup_at(Some(peer), cx.key(cx.me()), Purpose::Explore, cx);
+    }
+
+    fn start_lookup_at(
+        &mut self,
+        first: Option<Peer>,
+        key: Key,
+        purpose: Purpose,
+        cx: &mut Cx<'_, Self>,
+    ) {
         // `Finds` already limits the number of searches.
         let is_find = matches!(purpose, Purpose::Find(_));
         if !is_find && self.lookups.len() >= 2 * cx.config().finds as usize {
@@ -45,11 +60,11 @@ impl Recursive {
         };
         self.last_lookup = self.last_lookup.wrapping_add(1);
         self.lookups.insert(self.last_lookup, lookup);
-        self.send_query(self.last_lookup, cx);
+        self.send_query(self.last_lookup, first, cx);
     }
 
-    /// Sends a lookup's query, or ends the lookup if no attempt is left.
-    pub(super) fn send_query(&mut self, id: u32, cx: &mut Cx<'_, Self>) {
+    /// Sends a lookup's query, to `first` if given, or ends the lookup if no attempt is left.
+    pub(super) fn send_query(&mut self, id: u32, first: Option<Peer>, cx: &mut Cx<'_, Self>) {
         let Config {
             tries, patience, ..
         } = *cx.config();
@@ -75,7 +90,10 @@ impl Recursive {
             hops: 0,
             passed: Vec::new(),
         };
-        self.forward(question, cx);
+        match first {
+            Some(peer) => self.send(peer, Some(question), cx),
+            None => self.forward(question, cx),
+        }
     }
 
     /// Counts and traces a query to `to`, if it belongs to one of this peer's own searches.
@@ -144,7 +162,7 @@ impl Recursive {
         let position = Position::of(cx);
         let last = self.table.last();
         if last.is_none() {
-            for contact in self.contacts.clone() {
+            for contact in self.rejoin.bootstrap() {
                 self.add_reported(contact, cx);
             }
         }

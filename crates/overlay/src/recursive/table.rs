@@ -78,7 +78,7 @@ impl Table {
         self.knows(peer, position)
     }
 
-    fn knows(&self, peer: Peer, position: Position<'_>) -> bool {
+    pub(super) fn knows(&self, peer: Peer, position: Position<'_>) -> bool {
         let mut bucket = self.0.get(&position.bucket(peer)).into_iter().flatten();
         bucket.any(|contact| contact.peer == peer)
     }
