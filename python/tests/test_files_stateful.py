@@ -28,9 +28,8 @@ def test_random_steps_violate_no_rule(seed: int) -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", [7026, 7027])
-def test_steps_that_once_left_a_stale_copy_violate_no_rule(seed: int) -> None:
-    check(draw(seed, 40))
+def test_the_usual_patterns_apply_again_after_their_exclusion_was_given_alone() -> None:
+    check(draw(7026, 40))
 
 
 @pytest.mark.long

@@ -180,12 +180,10 @@ impl Record {
         let is_skipped = is_within(skipped);
         let out = self.destination.clone();
         // An update has to remove what an earlier version left, but not another share's files.
-        let is_same_folder = origin.folder.is_some() && origin == self.origin;
-        let is_same_share = is_same_folder
-            || self.entries.iter().any(|(path, old)| {
-                let new = tree.get(path).filter(|_| path.parent().is_some());
-                new.is_some_and(|new| new.cid == old.cid || is_skipped(path))
-            });
+        let is_same_share = self.entries.iter().any(|(path, old)| {
+            let new = tree.get(path).filter(|_| path.parent().is_some());
+            new.is_some_and(|new| new.cid == old.cid || is_skipped(path))
+        });
         self.entries.retain(|path, entry| {
             (is_same_share || is_skipped(path) || !tree.covers(path, entry))
                 && under(&out, path).symlink_metadata().is_ok()
