@@ -56,12 +56,13 @@ impl Mail {
         // An envelope that replaces another takes no room from a send that waits.
         let may_bypass_waiting =
             self.outbox.is_open(to, forward) || self.first_waiting(config).is_none();
+        let is_former = self.contacts.get(to).is_some_and(|it| it.is_former_member);
         if let Some(number) = self.outbox.find(to, forward)
             && let Some(held) = self.outbox.get(number)
             && is_current(&body)
-            && !is_current(&held.body.bytes())
+            && (is_former || !is_current(&held.body.bytes()))
         {
-            // The older key may have expired.
+            // The older key may have expired, or the group has a new invitation.
             self.set_message_state(number, State::Cancelled, cx);
         }
         if self.outbox.is_open(to, forward) {

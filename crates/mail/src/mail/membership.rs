@@ -66,9 +66,9 @@ impl Mail {
                 self.contacts.set_former(peer, true, cx);
                 self.reset_holds(peer, cx);
             }
-            // No member can decrypt these any more, and they would keep out their replacements.
-            let held = self.outbox.waiting().filter(|it| it.1.kind != Kind::Own);
-            for number in Vec::from_iter(held.map(|it| it.0)) {
+            // What this peer holds for others stays, because the new invitation may be a mistake.
+            let requests = self.outbox.waiting().filter(|it| it.1.kind == Kind::Hold);
+            for number in Vec::from_iter(requests.map(|it| it.0)) {
                 self.set_message_state(number, State::Cancelled, cx);
             }
         }

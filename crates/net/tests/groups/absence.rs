@@ -298,6 +298,21 @@ fn what_a_friend_holds_is_encrypted_again_under_a_new_invitation() {
 }
 
 #[test]
+fn a_friend_that_starts_once_with_a_wrong_invitation_keeps_what_it_holds() {
+    let (mut star, alice) = with_friend(&[durable()]);
+    let orders = publish(&mut star.world, &alice, 3);
+    star.world.run_for(SECOND * 30);
+    star.world.crash("alice");
+    for group in ["famliy.key", "family.key"] {
+        star.world.set_group("hub", group);
+        star.hub = star.world.open_on("hub", WEB);
+        star.world.run_for(SECOND * 10);
+    }
+    let archive = star.join_with("bob", durable());
+    assert_eq!(read_later(&mut star.world, &archive), orders);
+}
+
+#[test]
 fn a_copy_that_has_lapsed_on_its_way_to_a_friend_holds_up_no_other() {
     let (mut star, alice) = with_friend(&[Subscribe::new("status"), durable()]);
     star.world.run_for(SECOND);
