@@ -466,9 +466,8 @@ impl Mail {
         if !self.has_room_in_queue(to, 1, config) {
             return full(contact.open.len(), "for this person");
         }
-        let is_full =
-            self.outbox.bytes() + length > config.room || self.outbox.open() >= config.all;
-        if is_full && !self.is_within_share(to, 1, length, config) {
+        if !self.has_room_for_all(1, length, config) && !self.is_within_share(to, 1, length, config)
+        {
             return full(self.outbox.open(), "for all people together");
         }
         if draft.is_private && !config.has_private() {

@@ -5,8 +5,8 @@
 //! and to no other peer.
 //!
 //! Requests are idempotent. One that is repeated while the envelope is held changes nothing, unless
-//! it is encrypted for a newer key. One that is repeated later forwards the envelope again, so that
-//! the receiver acknowledges it again.
+//! it may be encrypted for a newer key or invitation. One that is repeated later forwards the
+//! envelope again, so that the receiver acknowledges it again.
 
 use core::time::Duration;
 use std::sync::Arc;

@@ -207,10 +207,7 @@ impl Mail {
         cx: &mut Cx<'_, Self>,
     ) {
         let peer = card.key;
-        let is_friend = self
-            .contacts
-            .get(peer)
-            .is_some_and(|contact| contact.is_friend);
+        let is_friend = self.contacts.is_friend(peer);
         self.presence.connected_by = path.map(|path| path.carrier);
         self.add_contact_via(path, card, Some(is_friend), cx);
         self.presence.connected_by = None;

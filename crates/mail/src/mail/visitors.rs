@@ -30,7 +30,7 @@ impl Mail {
 
     /// Learns a card that another member of the group has passed on by `path`.
     pub(crate) fn learn_member(&mut self, card: Card, path: Path, cx: &mut Cx<'_, Self>) {
-        if self.identity.group().is_none() {
+        if !self.is_in_group() {
             return;
         }
         if self.contacts.has(card.key) || self.strangers(cx) == Strangers::Welcome {

@@ -172,7 +172,7 @@ impl<P: Host> Layer<'_, P> {
                     "a publication to {topic:?} may have missed a subscriber, because this peer \
                      lacks subscriptions that the member {} has or knows of: publish again when \
                      it is online with this invitation, or `remove` it",
-self.mail.contacts.describe(peer)
+                    self.mail.contacts.describe(peer)
                 )
             });
         }

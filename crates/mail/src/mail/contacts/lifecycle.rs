@@ -196,10 +196,7 @@ impl Mail {
     ) {
         let new = card.key;
         let Some(before) = self.contacts.get(old).filter(|_| new != old) else {
-            let is_friend = self
-                .contacts
-                .get(new)
-                .is_some_and(|contact| contact.is_friend);
+            let is_friend = self.contacts.is_friend(new);
             return self.add_contact(card, Some(is_friend), cx);
         };
         let is_friend = before.is_friend;

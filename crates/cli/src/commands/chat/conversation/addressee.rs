@@ -2,7 +2,7 @@
 //! only one online.
 //!
 //! A name can pass to another key, or to another creator's group. A conversation therefore belongs
-//! to whoever had the name first.
+//! to the user or group that had the name first.
 
 use peerglass_chat::{Command, Entry, What, Who};
 
