@@ -18,8 +18,8 @@ import importlib as _importlib
 import sys as _sys
 import typing as _typing
 
-from peerglass import _features, _guesses, _platform, history
-from peerglass._live_peers import LivePeer
+from peerglass import _features, _guesses, _moved, _platform, history
+from peerglass._live.peers import LivePeer
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass._outcome import Call
 from peerglass._secrets import redact_errors as _redact_errors
@@ -97,6 +97,7 @@ if _platform.WINDOWS:
     _platform.spell_out(_sys.stdout)
 
 _redact_errors()
+_sys.meta_path.append(_moved.Importer())
 
 __all__ = [
     "Action",

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from peerglass._native import Peer
-from peerglass._peer_wire import MESSAGES
+from peerglass._swarm.peer_wire import MESSAGES
 from peerglass._warn import warn
 from peerglass.kademlia import BITS, Find, Forged, Found, Kademlia, Store, is_malformed
 from peerglass.swarm import Block, Offer, Swarm, _Message

@@ -4,7 +4,8 @@ Once a round, `unchoke` decides whom a peer uploads to, and at what rate. The de
 tat: it rewards the neighbours that give most, and tries one other, the *optimistic unchoke*, to
 find better ones and to give newcomers a start.
 
-BitTorrent's *pieces* are this package's blocks. `_peer_wire.py` has their transfer and the endgame.
+BitTorrent's *pieces* are this package's blocks. `_swarm/peer_wire.py` has their transfer and the
+endgame.
 """
 
 import math
@@ -13,8 +14,8 @@ from dataclasses import dataclass
 from numbers import Integral, Real
 
 from peerglass._native import Context, Peer, PeerglassError
-from peerglass._peer_wire import PeerWire
-from peerglass._torrent import Wire
+from peerglass._swarm.peer_wire import PeerWire
+from peerglass._swarm.torrent import Wire
 from peerglass._warn import warn
 from peerglass.kademlia import decided
 from peerglass.swarm import File

@@ -15,9 +15,9 @@ from typing import Any, Self
 from peerglass import _native, workers
 from peerglass._global_rngs import GlobalRngs
 from peerglass._guesses import explains_keywords
-from peerglass._iterables import in_order
-from peerglass._measures import may_read_records
 from peerglass._native import PeerglassError
+from peerglass._records.measures import may_read_records
+from peerglass._scenario.iterables import in_order
 from peerglass.pictures import Chart, escape
 from peerglass.progress import Progress, shown
 from peerglass.run import Run

@@ -23,12 +23,12 @@ from collections.abc import Iterable, Mapping
 from typing import Any, TypedDict, Unpack, cast
 
 from peerglass import _native
-from peerglass._arguments import peer_number
-from peerglass._file_form import in_file_form
 from peerglass._guesses import explains_keywords
-from peerglass._iterables import in_order, listed_within
 from peerglass._native import PeerglassError
-from peerglass._protocol_keys import Integer, Number
+from peerglass._scenario.arguments import peer_number
+from peerglass._scenario.file_form import in_file_form
+from peerglass._scenario.iterables import in_order, listed_within
+from peerglass._scenario.protocol_keys import Integer, Number
 from peerglass.keys import Behaviour, DiskState, Fault, FaultDict, Lie, Scope
 from peerglass.units import Duration, as_text
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, NotRequired, Required, TypedDict
 
-from peerglass._protocol_keys import Integer, Number, ProtocolName, ProtocolTables
+from peerglass._scenario.protocol_keys import Integer, Number, ProtocolName, ProtocolTables
 from peerglass.protocol import Ask, Protocol, World
 from peerglass.units import Duration
 

@@ -13,10 +13,11 @@ import math
 import warnings
 from typing import Any, Self
 
-from peerglass import _live_controls, course
-from peerglass._live_controls import Json
-from peerglass._live_feed import Feed
-from peerglass._live_picture import Picture
+from peerglass import course
+from peerglass._live import controls
+from peerglass._live.controls import Json
+from peerglass._live.feed import Feed
+from peerglass._live.picture import Picture
 from peerglass._native import PeerglassError
 from peerglass.course._sandbox import ENDLESS, SystemModel, system_model
 from peerglass.protocol import LawBroken
@@ -173,7 +174,7 @@ class Session:
 
     def _carry_out(self, request: Json) -> Json:
         if (peer := request.get("peer")) is not None:
-            _live_controls.known_peer(self._sim, peer)
+            controls.known_peer(self._sim, peer)
         match request.get("do"):
             case "open" | "look":
                 return {"controls": _controls(self._at(request), peer)}
@@ -219,10 +220,10 @@ class Session:
         sim = self._at(request)
         if _state(sim) != "running":
             raise PeerglassError("the run has ended: go back to an earlier moment, and act there")
-        _live_controls.chosen(sim, request)  # A refusal must not move the time.
+        controls.chosen(sim, request)  # A refusal must not move the time.
         self._earlier, before = None, sim.now
-        sim.run_until(_live_controls.next_instant(sim))
-        control, index = _live_controls.chosen(sim, request), len(sim._done)
+        sim.run_until(controls.next_instant(sim))
+        control, index = controls.chosen(sim, request), len(sim._done)
         excess = self._model.excess(request["do"], request.get("peer"), [it.up for it in sim.peers])
         try:
             control.call()
@@ -283,9 +284,9 @@ class Session:
 def serve(session: Session, *, open_browser: bool = True) -> None:
     """Serves the player of `session` on loopback until Ctrl-C, and prints its secret address."""
     # A web worker has no sockets, and must be able to import this module.
-    from peerglass import _live_server
+    from peerglass._live import server
 
-    _live_server.serve(session, open_browser)
+    server.serve(session, open_browser)
 
 
 def _is_open_ended(sim: Simulation) -> bool:
@@ -331,7 +332,7 @@ def _due(sim: Simulation) -> dict[int | None, float]:
 
 
 def _controls(sim: Simulation, peer: int | None) -> Json | None:
-    return _live_controls.offered(sim, peer) if _state(sim) == "running" else None
+    return controls.offered(sim, peer) if _state(sim) == "running" else None
 
 
 def _seconds(request: Json, key: str) -> float:

@@ -15,9 +15,10 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
-from peerglass import _classes, _features, _native, _values, slips
+from peerglass import _features, _native, _values, slips
 from peerglass._native import Peer, PeerglassError
 from peerglass._owner import _Owner
+from peerglass._scenario import classes
 from peerglass.protocol import Event, Protocol, survivors
 
 T = TypeVar("T")
@@ -82,8 +83,8 @@ class Node:
         _features.require("net", "peerglass.Node", PeerglassError)
         addresses = [listen] if isinstance(listen, str) else list(listen)
         slips.refuse(protocol)
-        protocol = _classes.configured([protocol], parameters or {})[protocol]
-        self._protocol = protocol if name is None else _classes.renamed(protocol, name)
+        protocol = classes.configured([protocol], parameters or {})[protocol]
+        self._protocol = protocol if name is None else classes.renamed(protocol, name)
         self._folder, self._record = folder, record
         self._listen = addresses
         self._lan, self._group = lan, [group] if isinstance(group, str) else list(group)

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from peerglass import _saving
+from peerglass._drawing import saving
 from peerglass._native import PeerglassError
 
 if TYPE_CHECKING:
@@ -41,12 +41,12 @@ class Picture:
         remedy = "end the name in .svg or .png" if suffix in OTHER_FORMATS else None
         if suffix == ".png":
             try:
-                return _saving.write(file, _saving.png(self.svg))
+                return saving.write(file, saving.png(self.svg))
             except PeerglassError as why:
                 remedy = str(why)
         if remedy is not None:
             warnings.warn(f"{file} will contain SVG: {remedy}", stacklevel=2)
-        return _saving.write(file, self.svg)
+        return saving.write(file, self.svg)
 
     def __repr__(self) -> str:
         return '<Picture: display it in a notebook, or call save("picture.svg")>'
@@ -74,12 +74,12 @@ class Chart:
         formats = {
             ".json": lambda: json.dumps(self.spec),
             ".svg": self._svg,
-            ".png": lambda: _saving.png(self._svg()),
+            ".png": lambda: saving.png(self._svg()),
         }
-        return _saving.save("chart", file, formats)
+        return saving.save("chart", file, formats)
 
     def _svg(self) -> str:
-        return _saving.renderer().vegalite_to_svg(self.spec)
+        return saving.renderer().vegalite_to_svg(self.spec)
 
     def _repr_mimebundle_(
         self, include: Iterable[str] | None = None, exclude: Iterable[str] | None = None

@@ -22,9 +22,9 @@ from typing import (
 )
 
 from peerglass import _native, _platform, _values
-from peerglass._arguments import peer_number
-from peerglass._iterables import in_order
 from peerglass._native import Context, Peer, PeerglassError
+from peerglass._scenario.arguments import peer_number
+from peerglass._scenario.iterables import in_order
 from peerglass.show import _Marked
 from peerglass.units import Duration
 

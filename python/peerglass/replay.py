@@ -11,9 +11,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, NoReturn, Self, SupportsIndex
 
-from peerglass import _native, _saving, pictures
+from peerglass import _native, pictures
+from peerglass._drawing import saving
 from peerglass._native import PeerglassError
-from peerglass._rows import Rows
+from peerglass._records.rows import Rows
 from peerglass.frame import Frame
 from peerglass.show import Show, _numbers
 from peerglass.table import Table
@@ -277,9 +278,9 @@ class Replay:
             ".vg.json": self._native.vega,
             ".json": self._native.json,
             ".svg": lambda: self.still().svg,
-            ".png": lambda: _saving.png(self.still().svg),
+            ".png": lambda: saving.png(self.still().svg),
         }
-        return _saving.save("replay", file, formats)
+        return saving.save("replay", file, formats)
 
     def __reduce__(self) -> NoReturn:
         raise TypeError('cannot pickle a Replay: pass its run\'s folder, or save("replay.json")')

@@ -13,20 +13,14 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, NoReturn
 
-from peerglass import (
-    _download_charts,
-    _gaps,
-    _memory,
-    _native,
-    _platform,
-    _workload_tables,
-    pictures,
-)
-from peerglass._folder import Folder
-from peerglass._gaps import MESSAGES, STEPS
+from peerglass import _native, _platform, pictures
+from peerglass._drawing import download_charts
 from peerglass._guesses import explained
 from peerglass._native import PeerglassError
 from peerglass._outcome import Call, Outcome
+from peerglass._records import gaps, memory, workload_tables
+from peerglass._records.folder import Folder
+from peerglass._records.gaps import MESSAGES, STEPS
 from peerglass._warn import warn
 from peerglass.frame import Frame
 from peerglass.replay import Replay
@@ -45,7 +39,7 @@ _RECORD_CHARTS = ("messages", "hops", "latency", "alive")
 def open_run(folder: str | Path) -> Run:
     """Opens a run recorded by `Scenario.simulate`, `peerglass sim --out` or a node's `--record`."""
     run = Run(Path(folder))
-    if gap := _gaps.of_files(run._folder.manifest, len(run)):
+    if gap := gaps.of_files(run._folder.manifest, len(run)):
         warn(f"the run in {folder} is incomplete, because {gap}")
     return run
 
@@ -103,7 +97,7 @@ class Run:
     @cached_property
     def summary(self) -> dict[str, Any]:
         """The run's summary statistics. Empty for a real node's run and for a counterexample."""
-        warn(_gaps.of_summary(self._summary, is_real=self._is_real))
+        warn(gaps.of_summary(self._summary, is_real=self._is_real))
         return self._summary
 
     @property
@@ -144,7 +138,7 @@ class Run:
 
         The syntax is in docs/filters.md.
         """
-        table = Table(self._native.records(condition, _memory.most_rows(_memory.TABLE_ROW)))
+        table = Table(self._native.records(condition, memory.most_rows(memory.TABLE_ROW)))
         warn(self._gap(condition, len(table)))
         return table
 
@@ -157,10 +151,10 @@ class Run:
 
     def _gap(self, condition: str | None, passed: int) -> str | None:
         """Explains why the `passed` records that match a filter may not be the ones meant."""
-        gap = _gaps.of_filter(self._capture, condition, is_empty=not passed)
+        gap = gaps.of_filter(self._capture, condition, is_empty=not passed)
         if gap or not condition:
             return gap
-        gap = _gaps.of_times(condition, self._origin / 1e9)
+        gap = gaps.of_times(condition, self._origin / 1e9)
         return gap if gap or passed else self._misspelt_type(condition)
 
     def _misspelt_type(self, condition: str) -> str | None:
@@ -186,12 +180,12 @@ class Run:
     def messages(self) -> Table:
         """One row per message: sender, receiver, and arrival time or the reason for its loss."""
         self._warn_of_unknown_traffic()
-        return Table(self._native.messages(_memory.most_rows(_memory.TABLE_ROW)))
+        return Table(self._native.messages(memory.most_rows(memory.TABLE_ROW)))
 
     @property
     def operations(self) -> Table:
         """One row per operation (a lookup, a join, a fetch) whose steps were recorded."""
-        warn(_gaps.uncaptured(self._capture, STEPS))
+        warn(gaps.uncaptured(self._capture, STEPS))
         return Table(self._native.operations())
 
     @property
@@ -207,7 +201,7 @@ class Run:
         Like `transfers`, it needs no records (docs/reference/downloads.md).
         """
         table = self._workload.downloads
-        warn(None if table else _gaps.NO_DOWNLOADS)
+        warn(None if table else gaps.NO_DOWNLOADS)
         return table
 
     @property
@@ -216,29 +210,29 @@ class Run:
 
         Counting `bytes` reads the records. With a `capture` below "full", that column is `None`.
         """
-        warn(None if self._lookups else _gaps.NO_LOOKUPS)
+        warn(None if self._lookups else gaps.NO_LOOKUPS)
         return self._lookups
 
     @cached_property
     def _lookups(self) -> Table:
-        has_gaps = _gaps.uncaptured(self._capture, MESSAGES, STEPS) or self._opened.partial()
+        has_gaps = gaps.uncaptured(self._capture, MESSAGES, STEPS) or self._opened.partial()
         return self._workload.lookups(None if has_gaps else self._rows)
 
     @property
     def transfers(self) -> Table:
         """Who served whom: the bytes for each sender, receiver and content."""
-        warn(None if self._workload.downloads else _gaps.NO_DOWNLOADS)
+        warn(None if self._workload.downloads else gaps.NO_DOWNLOADS)
         return self._workload.transfers
 
     @cached_property
-    def _workload(self) -> _workload_tables.WorkloadTables:
-        return _workload_tables.WorkloadTables(self._read_workload())
+    def _workload(self) -> workload_tables.WorkloadTables:
+        return workload_tables.WorkloadTables(self._read_workload())
 
     def _read_workload(self) -> dict[str, Any]:
-        return self._folder.read(_workload_tables.FILE)
+        return self._folder.read(workload_tables.FILE)
 
     def _warn_of_unknown_traffic(self) -> None:
-        warn(_gaps.ONE_END if self._is_real else _gaps.uncaptured(self._capture, MESSAGES))
+        warn(gaps.ONE_END if self._is_real else gaps.uncaptured(self._capture, MESSAGES))
 
     @explained('run.rows("type == FIND_NODE && peer == 7")')
     def rows(self, condition: str | None = None, limit: int | None = None) -> Iterator[Row]:
@@ -269,7 +263,7 @@ class Run:
 
     def _page(self, condition: str | None, limit: int | None) -> bytes:
         """Returns JSON Lines: a header that states the page's `limit`, and the first matches."""
-        size = 1 if limit == 1 else _memory.page_rows()
+        size = 1 if limit == 1 else memory.page_rows()
         return self._native.export("jsonl", condition, size if limit is None else min(limit, size))
 
     # Views.
@@ -294,10 +288,10 @@ class Run:
         try:
             replay = Replay(self._native.replay(first, last, filter, operation), _until=until)
         except PeerglassError as error:
-            if gap := _gaps.uncaptured(self._capture, *([STEPS] if operation else [])):
+            if gap := gaps.uncaptured(self._capture, *([STEPS] if operation else [])):
                 raise PeerglassError(f"cannot build the replay: {gap}") from error
             raise
-        gap = _gaps.uncaptured(self._capture, MESSAGES, STEPS)
+        gap = gaps.uncaptured(self._capture, MESSAGES, STEPS)
         warn(gap or (filter and self._gap(filter, len(replay.messages))))
         return replay
 
@@ -345,11 +339,11 @@ class Run:
                 "the topology has no links, because a real node records only its own, which end "
                 'when it stops: choose a time at which it was connected, as in topology("5 s")'
             )
-        if gap := _gaps.uncaptured(self._capture, STEPS):
+        if gap := gaps.uncaptured(self._capture, STEPS):
             return gap
         if self._has_contacts():
             return None
-        return f"the topology has no links, because {_gaps.no_contacts(self._summary)}"
+        return f"the topology has no links, because {gaps.no_contacts(self._summary)}"
 
     @explained('run.operation("p7:kad#1")')
     def operation(self, name: str) -> Operation:
@@ -361,8 +355,8 @@ class Run:
         """Returns a space-time diagram of the first `limit` matching messages, at most 200."""
         limit = max(0, min(limit, DRAWN_MESSAGES))
         sent = list(self._rows(f"({condition or 'seq >= 0'}) && kind == sent", limit + 1))
-        gap = _gaps.uncaptured(self._capture, MESSAGES)
-        empty = _gaps.of_empty_picture("messages", condition)
+        gap = gaps.uncaptured(self._capture, MESSAGES)
+        empty = gaps.of_empty_picture("messages", condition)
         warn(gap or self._gap(condition, len(sent)) or (None if sent else empty))
         wanted = [f"({condition})"] if condition else []
         start = self._seconds(sent[0]) if condition and sent else None
@@ -391,16 +385,16 @@ class Run:
         Of downloads, it plots their `progress`, their `completion` times, or who served whom in
         `transfers`. These take no `condition`, and group the peers `by` "class" or "protocol".
         """
-        if what in _download_charts.CHARTS:
+        if what in download_charts.CHARTS:
             if condition is not None:
                 raise PeerglassError(
                     f"the chart `{what}` takes no filter, because it reads no records: leave it "
                     "out, or plot a part of `run.downloads`"
                 )
             title = self.header.get("scenario", "")
-            spec, gap = _download_charts.spec(what, self._workload, by or "class", title), None
+            spec, gap = download_charts.spec(what, self._workload, by or "class", title), None
         elif what not in _RECORD_CHARTS:
-            known = ", ".join([*_RECORD_CHARTS, *_download_charts.CHARTS])
+            known = ", ".join([*_RECORD_CHARTS, *download_charts.CHARTS])
             raise PeerglassError(f"there is no chart `{what}`: `chart` takes {known}")
         elif by is not None:
             raise PeerglassError(f"the chart `{what}` has no classes: leave out `by`")
@@ -408,13 +402,13 @@ class Run:
             spec = json.loads(self._native.export(format := f"vega:{what}", condition))
             gap = self._export_gap(format, condition)
         is_empty = not spec["data"]["values"]
-        warn(gap or (_gaps.of_empty_picture(what, condition) if is_empty else None))
+        warn(gap or (gaps.of_empty_picture(what, condition) if is_empty else None))
         return pictures.Chart(spec)
 
     def why(self, seq: int) -> list[Row]:
         """Returns a record's causal chain, from the root cause to the record itself."""
         chain = [json.loads(line) for line in self._native.why(seq)]
-        gap = _gaps.uncaptured(self._capture, MESSAGES)
+        gap = gaps.uncaptured(self._capture, MESSAGES)
         warn(gap or (None if chain else f"no record has the `seq` {seq}: see `run.records`"))
         return chain
 
@@ -431,7 +425,7 @@ class Run:
         return file
 
     def _export_gap(self, format: str, condition: str | None) -> str | None:
-        gap = _gaps.of_format(self._capture, format, is_real=self._is_real)
+        gap = gaps.of_format(self._capture, format, is_real=self._is_real)
         return gap or (condition and self._gap(condition, self._has(condition)))
 
     def save(self, folder: str | Path) -> Path:
@@ -513,13 +507,13 @@ class Operation:
         return found
 
     def _absence(self) -> str:
-        gap = _gaps.uncaptured(self._run._capture, STEPS)
+        gap = gaps.uncaptured(self._run._capture, STEPS)
         remedy = gap or "`run.operations` lists the recorded ones"
         return f"no step of {self.name} was recorded: {remedy}"
 
     def __str__(self) -> str:
         walk = self._run._walk(self.peer, self._operation)
-        warn(_gaps.uncaptured(self._run._capture, MESSAGES) if walk else self._absence())
+        warn(gaps.uncaptured(self._run._capture, MESSAGES) if walk else self._absence())
         return walk
 
     def __repr__(self) -> str:

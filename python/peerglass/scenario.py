@@ -12,24 +12,15 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, Unpack
 
-from peerglass import (
-    _arguments,
-    _classes,
-    _graph,
-    _guesses,
-    _key_errors,
-    _native,
-    _platform,
-    _search,
-    discovery,
-    show,
-    slips,
-)
+from peerglass import _guesses, _native, _platform, _search, discovery, show, slips
 from peerglass._global_rngs import GlobalRngs
-from peerglass._iterables import in_order, listed_within
 from peerglass._native import Peer, PeerglassError
-from peerglass._on_demand import OnDemandRun
 from peerglass._outcome import Outcome, Setup
+from peerglass._records.on_demand import OnDemandRun
+from peerglass._scenario import arguments, key_errors
+from peerglass._scenario import classes as _classes
+from peerglass._scenario import graph as _graph
+from peerglass._scenario.iterables import in_order, listed_within
 from peerglass._search import engines, simulated
 from peerglass._search.invariants import Traces, named
 from peerglass.faults import _warn_of_void_partitions, as_table
@@ -293,11 +284,11 @@ class Scenario:
         if self._text is not None:
             return self._text
         keys = {key: value for key, value in self._keys.items() if key != "builtin_laws"}
-        _arguments.refuse_instance(keys.get("protocol"))
+        arguments.refuse_instance(keys.get("protocol"))
         if self._protocol is not None:
             unused = keys | {"workload": None} if self._has_workloads else keys
-            _arguments.refuse_for_own_protocol(unused, self._laws + self._at_rest)
-            _arguments.refuse_other_asks(self._asks)
+            arguments.refuse_for_own_protocol(unused, self._laws + self._at_rest)
+            arguments.refuse_other_asks(self._asks)
             asked = [
                 {"kind": "ask", "count": 1, "from": as_text(ask.at), "who": {"peers": [ask.peer]}}
                 for ask in self._asks
@@ -307,8 +298,8 @@ class Scenario:
             keys |= {"protocol": "python", "workload": asked}
             if self._shares_files:
                 unheard = bool(asked) and not self._handles_own_commands
-                _arguments.refuse_for_file_sharing(self._protocol, self._keys, unheard=unheard)
-                _arguments.refuse_ask_workloads(self._workloads)
+                arguments.refuse_for_file_sharing(self._protocol, self._keys, unheard=unheard)
+                arguments.refuse_ask_workloads(self._workloads)
                 # Asks come last, because the place of a workload seeds its RNG.
                 keys["workload"] = [*self._workloads, *asked] or None
             elif discovery.is_discovery(self._protocol):
@@ -319,7 +310,7 @@ class Scenario:
             raise PeerglassError(f"`{key}` needs a user-defined Protocol: pass its class")
         elif self._asks or any(keys.get(key) is not None for key in ("asks", "at_rest")):
             raise PeerglassError(_NEEDS_A_CLASS)
-        return _native.scenario_to_toml(_arguments.to_json(keys, Keys))
+        return _native.scenario_to_toml(arguments.to_json(keys, Keys))
 
     @property
     def _workloads(self) -> list[Any]:
@@ -452,7 +443,7 @@ class Scenario:
         # A file is also simulated as it is, without its variants.
         if not self._is_from_file:
             why = "one run has no variants; use pg.Experiment"
-            _arguments.warn_of_unused(self._keys, _arguments.NOT_SIMULATED, why, stacklevel=4)
+            arguments.warn_of_unused(self._keys, arguments.NOT_SIMULATED, why, stacklevel=4)
             _warn_of_void_partitions(scenario._keys.get("fault") or (), self._keys.get("peers"))
         if self._keys.get("expect"):
             with scenario._naming_arguments():
@@ -481,7 +472,7 @@ class Scenario:
         except PeerglassError as error:
             if self._text is None and self._file.name in str(error):
                 text, first = self.to_toml(), len(self._workloads)
-                error.args = (_key_errors.reworded(error, text, self._file, first_ask=first),)
+                error.args = (key_errors.reworded(error, text, self._file, first_ask=first),)
             raise
 
     @property
@@ -530,7 +521,7 @@ class Scenario:
         override the scenario's `model`. `progress` is as for `simulate`. Ctrl-C adds what was
         covered to its `KeyboardInterrupt`, except for a built-in protocol: limit that by `seconds`.
         """
-        max_faults = _arguments.renamed("max_faults", max_faults, "surprises", surprises, 2)
+        max_faults = arguments.renamed("max_faults", max_faults, "surprises", surprises, 2)
         request = _search.Request(
             "check",
             _search.count("max_faults", max_faults, 0),
@@ -541,7 +532,7 @@ class Scenario:
             reach=reach if isinstance(reach, str) else None,
             seconds=_search.time_limit(seconds),
         )
-        model = _arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
+        model = arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
         return Found(engines.run(self, request, model, progress))
 
     def hunt(

@@ -13,10 +13,12 @@ from datetime import timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, TypeVar, get_args
 
-from peerglass import _arguments, _gaps, _native, _platform
+from peerglass import _native, _platform
 from peerglass._interrupt import DeferredInterrupt
-from peerglass._live_peers import LivePeer, LiveWorld, View
+from peerglass._live.peers import LivePeer, LiveWorld, View
 from peerglass._native import PeerglassError
+from peerglass._records import gaps
+from peerglass._scenario import arguments
 from peerglass._warn import warn
 from peerglass.discovery import is_discovery
 from peerglass.faults import Fault, as_table
@@ -74,7 +76,7 @@ class Simulation:
         observe: str = "full",
         force: bool = False,
     ) -> None:
-        _arguments.refuse_lazy_laws(laws)
+        arguments.refuse_lazy_laws(laws)
         actions = _checked(actions, intercept)
         holder = None if folder else _platform.HeldFolder()
         self._folder = Path(folder or (holder.name if holder else "."))
@@ -168,7 +170,7 @@ class Simulation:
         graph["graph"]["t_ns"] = str(self._native.now)
         if not graph["edges"] and sum(node["up"] for node in graph["nodes"]) > 1:
             is_silent = self._outcome is not None and not self._scenario._shares_files
-            why = _gaps.no_contacts({}) if is_silent else "no peer has recorded a contact so far"
+            why = gaps.no_contacts({}) if is_silent else "no peer has recorded a contact so far"
             warn(f"the topology has no links, because {why}")
         return Topology(graph)
 
@@ -306,7 +308,7 @@ class Simulation:
         if not isinstance(fault, dict):
             raise PeerglassError(f"cannot inject {fault!r}: pass one fault, such as pg.crash(2)")
         at = nanoseconds(fault.get("at", 0)) or self._native.now
-        self._take("inject", _arguments.to_json(as_table(fault | {"at": f"{at} ns"})))
+        self._take("inject", arguments.to_json(as_table(fault | {"at": f"{at} ns"})))
 
     def ask(
         self, peer: SupportsIndex, command: Any, at: Duration | None = None, **keys: Any
@@ -334,9 +336,9 @@ class Simulation:
             "kind": "ask" if is_python else command,
             "count": 1,
             "from": f"{self._native.now} ns" if at is None else as_text(at),
-            "who": {"peers": [_arguments.peer_number(peer)]},
+            "who": {"peers": [arguments.peer_number(peer)]},
         }
-        self._take("ask", (_arguments.to_json(workload), copy.deepcopy(command)))
+        self._take("ask", (arguments.to_json(workload), copy.deepcopy(command)))
 
     def add_peer(self) -> LivePeer:
         """Starts one more peer, which joins through some of those that are up."""

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any
 
-from peerglass import _unreached
 from peerglass._native import PeerglassError
+from peerglass._scenario import unreached
 from peerglass._warn import warn
 from peerglass.bittorrent import BitTorrent
 from peerglass.kademlia import Kademlia
@@ -37,7 +37,7 @@ def refuse(protocol: Any) -> None:
         raise PeerglassError(f"{protocol.__name__}: {why}")
     # The grader's stand-in for a class has none of its code.
     if not hasattr(protocol, "__peerglass_channel__"):
-        for doubt in _unreached.doubts(protocol, _decisions(protocol)):
+        for doubt in unreached.doubts(protocol, _decisions(protocol)):
             warn(f"{protocol.__name__}: {doubt}")
 
 

@@ -9,7 +9,8 @@ blocks. Override `next_block` and `whom_to_serve` to change their decisions.
         ── Request(block) ────────▶            `next_block`, or None to decline
         ◀───── Block(block) ───────
 
-These exchanges overlap, so that the uplink does not wait for their round trips (`_pipeline.py`).
+These exchanges overlap, so that the uplink does not wait for their round trips
+(`_swarm/pipeline.py`).
 All but `Block` can be lost, so each `period` the receiver repeats unconfirmed requests, and the
 uploader sends a `Have` that confirms them.
 
@@ -26,8 +27,8 @@ from numbers import Integral
 from typing import Any
 
 from peerglass._native import Context, Peer, PeerglassError
-from peerglass._pipeline import PROBE_SIZE, Requests, Uploads
-from peerglass._reserve import Reserve
+from peerglass._swarm.pipeline import PROBE_SIZE, Requests, Uploads
+from peerglass._swarm.reserve import Reserve
 from peerglass.kademlia import Found, Kademlia, Lookup, _shuffled, are_numbers, decided
 from peerglass.protocol import message
 from peerglass.show import Show

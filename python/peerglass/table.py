@@ -11,9 +11,10 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn, overload
 
-from peerglass import _native, _saving
+from peerglass import _native
+from peerglass._drawing import saving
 from peerglass._native import PeerglassError
-from peerglass._rows import Rows
+from peerglass._records.rows import Rows
 
 if TYPE_CHECKING:
     import pandas
@@ -97,7 +98,7 @@ class Table:
         """
         rows = ([*map(_plain, row)] for row in self._tuples())
         text = _native.to_csv(itertools.chain([self.columns], rows))
-        return text if file is None else _saving.write(file, text)
+        return text if file is None else saving.write(file, text)
 
     @overload
     def to_json(self, file: None = None) -> str: ...
@@ -110,7 +111,7 @@ class Table:
         """
         rows = (json.dumps({name: _plain(it) for name, it in row.items()}) for row in self)
         text = "[" + ",\n".join(rows) + "]\n"
-        return text if file is None else _saving.write(file, text)
+        return text if file is None else saving.write(file, text)
 
     def __reduce__(self) -> NoReturn:
         raise TypeError("cannot pickle a Table: pass table.to_arrow() or .to_pandas()")

@@ -8,9 +8,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from peerglass import _graphml, _saving, pictures
+from peerglass import pictures
+from peerglass._drawing import graphml, saving
+from peerglass._drawing.ring import Ring
 from peerglass._native import PeerglassError
-from peerglass._ring import Ring
 from peerglass.units import _counted
 
 if TYPE_CHECKING:
@@ -69,11 +70,11 @@ class Topology:
         """
         formats = {
             ".json": self.to_json,
-            ".graphml": lambda: _graphml.document(self.nodes, self.edges),
+            ".graphml": lambda: graphml.document(self.nodes, self.edges),
             ".svg": lambda: self.picture().svg,
-            ".png": lambda: _saving.png(self.picture().svg),
+            ".png": lambda: saving.png(self.picture().svg),
         }
-        return _saving.save("topology", file, formats)
+        return saving.save("topology", file, formats)
 
     def __repr__(self) -> str:
         up = sum(node["up"] for node in self.nodes)

@@ -30,9 +30,9 @@ from random import Random
 from typing import Any, Self, TypeVar
 
 from peerglass import _native, _search, net
-from peerglass._arguments import renamed
 from peerglass._native import PeerglassError
 from peerglass._owner import _Owner
+from peerglass._scenario.arguments import renamed
 from peerglass._world.found import WorldFound, plan_of
 from peerglass._world.hunt import Choices, Search
 from peerglass._world.inputs import WorldWarning

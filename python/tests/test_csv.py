@@ -11,7 +11,7 @@ from pathlib import Path
 
 import peerglass as pg
 import pytest
-from peerglass._rows import Rows
+from peerglass._records.rows import Rows
 from peerglass.assignment import _gradebook
 from sizes import long_after
 

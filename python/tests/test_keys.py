@@ -19,8 +19,8 @@ import peerglass as pg
 import pytest
 import tutorial
 from peerglass import _native, keys, units
-from peerglass._file_form import form_of
-from peerglass._protocol_keys import ProtocolName, ProtocolTables
+from peerglass._scenario.file_form import form_of
+from peerglass._scenario.protocol_keys import ProtocolName, ProtocolTables
 from peerglass.scenario import PYTHON_KEYS
 from pingpong import PingPong
 from prerequisites import require

@@ -28,6 +28,12 @@ OUTDATED: dict[str, dict[str, str]] = tomllib.loads(
     Path(__file__).with_name("last_release.toml").read_text(encoding="utf-8")
 )
 MOVED = {
+    "peerglass._rows": "peerglass._records.rows",
+    "peerglass._file_form": "peerglass._scenario.file_form",
+    "peerglass._protocol_keys": "peerglass._scenario.protocol_keys",
+    "peerglass._live_picture": "peerglass._live.picture",
+    "_memory, _on_demand\n": "_memory, on_demand as _on_demand\n",
+    "peerglass import _memory": "peerglass._records import memory as _memory",
     "_world_process, net": "net; import peerglass._world.process as _world_process",
     "peerglass._invariant_probes": "peerglass._search.invariants",
     "_case, _search_command": "_search_command; import peerglass._search.case as _case",

@@ -15,7 +15,7 @@ import peerglass as pg
 import pytest
 from generated import seeds
 from peerglass import course
-from peerglass._live_picture import Picture
+from peerglass._live.picture import Picture
 from peerglass.course._sandbox import ENDLESS
 from peerglass.course._search import SCENARIOS
 from peerglass.live import Session

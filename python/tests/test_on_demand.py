@@ -17,7 +17,7 @@ from typing import Any
 
 import peerglass as pg
 import pytest
-from peerglass import _memory, _on_demand
+from peerglass._records import memory, on_demand
 from sizes import LONG, sized
 
 SCENARIO = pg.Scenario(
@@ -64,7 +64,7 @@ def files(folder: Path) -> dict[Path, bytes]:
 
 
 def is_on_demand(run: pg.Run) -> bool:
-    return isinstance(run, _on_demand.OnDemandRun)
+    return isinstance(run, on_demand.OnDemandRun)
 
 
 def interrupt(*_: object) -> None:
@@ -75,7 +75,7 @@ def interrupt(*_: object) -> None:
 def test_every_view_equals_that_of_a_recording(
     eager: pg.Run, monkeypatch: pytest.MonkeyPatch, budget: int, threads: int
 ) -> None:
-    monkeypatch.setattr(_memory, "budget", lambda: budget)
+    monkeypatch.setattr(memory, "budget", lambda: budget)
     run = SCENARIO.simulate(7)
     with ThreadPoolExecutor(threads) as pool:
         equal = pool.map(lambda view: view(run) == view(eager), VIEWS.values())
@@ -84,7 +84,7 @@ def test_every_view_equals_that_of_a_recording(
 
 
 def test_an_early_view_computes_only_the_start(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_on_demand, "COUNTED_EVENTS", 0)
+    monkeypatch.setattr(on_demand, "COUNTED_EVENTS", 0)
     run = SCENARIO.simulate()
     assert run and run.topology(2).nodes and run.why(100)
     assert not run.count("type == FIND_NODE && seq == 0")
@@ -115,7 +115,7 @@ def test_walks_record_the_run_once_they_have_cost_as_much_as_repeating_it(eager:
 def test_a_run_that_loses_its_log_keeps_its_topology(monkeypatch: pytest.MonkeyPatch) -> None:
     old = SMALL.simulate()
     expected = vars(old.topology())
-    monkeypatch.setattr(_on_demand, "LOG_BYTES", [*_on_demand._logs.values()][-1].memory)
+    monkeypatch.setattr(on_demand, "LOG_BYTES", [*on_demand._logs.values()][-1].memory)
     new = SMALL.simulate()
     assert vars(old.topology()) == vars(new.topology()) == expected
     assert old._native.memory() > new._native.memory() == 0
@@ -253,12 +253,12 @@ print(len(run))
 def test_runs_share_the_budget_and_release_it(monkeypatch: pytest.MonkeyPatch) -> None:
     runs = [SMALL.simulate() for _ in range(6)]
     first, size = list(runs[0].rows()), runs[0]._native.memory()
-    monkeypatch.setattr(_memory, "budget", lambda: 2 * size)
+    monkeypatch.setattr(memory, "budget", lambda: 2 * size)
     assert all(list(run.rows()) == first for run in runs * 2)
-    assert len(_on_demand._caches) == 3
+    assert len(on_demand._caches) == 3
     runs.append(SMALL.simulate())  # one that is never viewed
     runs.clear()
-    assert not _on_demand._caches
+    assert not on_demand._caches
 
 
 @pytest.mark.parametrize("is_stored", [False, True])
@@ -266,7 +266,7 @@ def test_a_table_that_exceeds_memory_is_refused(
     eager: pg.Run, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, is_stored: bool
 ) -> None:
     run = eager if is_stored else SCENARIO.simulate(7)
-    monkeypatch.setattr(_memory, "most_rows", lambda _: 160)
+    monkeypatch.setattr(memory, "most_rows", lambda _: 160)
     for view in (
         lambda: run.records,
         lambda: run.messages,
@@ -290,7 +290,7 @@ def test_rows_are_read_in_pages(
     run = SMALL.simulate(folder=tmp_path if is_stored else None)
     whole = list(run.rows(condition))
     for size in (50, len(whole)):
-        monkeypatch.setattr(_memory, "page_rows", lambda size=size: size)
+        monkeypatch.setattr(memory, "page_rows", lambda size=size: size)
         for limit in (None, 0, 1, 50, 51, 100, 10**6):
             assert list(run.rows(condition, limit)) == whole[:limit]
     assert len(whole) > 100
@@ -300,18 +300,18 @@ def test_rows_are_read_in_pages(
 def test_memory_in_use_does_not_count_as_available() -> None:
     script = """
 import resource
-from peerglass import _memory
+from peerglass._records import memory
 used = bytes(400 << 20)
 mapped = int(open("/proc/self/statm").read().split()[0]) * resource.getpagesize()
 resource.setrlimit(resource.RLIMIT_AS, (mapped + (100 << 20),) * 2)
-assert 50 << 20 < _memory.available() <= 101 << 20
+assert 50 << 20 < memory.available() <= 101 << 20
 """
     subprocess.run([sys.executable, "-c", script], check=True)
 
 
 def test_two_runs_over_budget_keep_their_caches(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_memory, "budget", lambda: 1)
-    monkeypatch.setattr(_on_demand, "COUNTED_EVENTS", 0)
+    monkeypatch.setattr(memory, "budget", lambda: 1)
+    monkeypatch.setattr(on_demand, "COUNTED_EVENTS", 0)
     first, second, printed = (SMALL.simulate() for _ in range(3))
     assert len(first) == len(second) and repr(printed)
     assert first._native.is_counted() and second._native.is_counted()
@@ -322,7 +322,7 @@ def test_two_runs_over_budget_keep_their_caches(monkeypatch: pytest.MonkeyPatch)
 def test_the_limit_of_any_enclosing_cgroup_applies(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path, file: str
 ) -> None:
-    monkeypatch.setattr(_memory, "_ROOT", tmp_path)
+    monkeypatch.setattr(memory, "_ROOT", tmp_path)
     for name, text in {
         "proc/self/cgroup": "4:memory:/c\n1:cpu:/\n0::/a/b\n",
         "sys/fs/cgroup/a/b/memory.max": "max\n",
@@ -330,7 +330,7 @@ def test_the_limit_of_any_enclosing_cgroup_applies(
     }.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    assert _memory.available() == 8000
+    assert memory.available() == 8000
 
 
 def test_a_partial_run_names_its_window(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

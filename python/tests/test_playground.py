@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from displayed import words
 from peerglass import course
-from peerglass._rows import Rows
+from peerglass._records.rows import Rows
 from peerglass.assignment import _files, layout
 from peerglass.course import mutex
 from peerglass.found import in_lines

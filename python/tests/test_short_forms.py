@@ -12,7 +12,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from generated import seeds
-from peerglass._file_form import form_of
+from peerglass._scenario.file_form import form_of
 from test_keys import PLACES, TAGGED, words
 
 BASE = {"title": "a scenario", "peers": 6, "duration": "30 s", "join": {"within": "0 s"}}

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import cast
 
 import peerglass as pg
-from peerglass._on_demand import OnDemandRun
+from peerglass._records.on_demand import OnDemandRun
 
 
 def seconds(function: Callable[[], object]) -> float:

@@ -18,7 +18,8 @@ from unittest.mock import patch
 
 import peerglass as pg
 from package import tennis
-from peerglass import _memory, course
+from peerglass import course
+from peerglass._records import memory
 from sharing import QUIC, TCP, Run, get, run, sharing, summary
 from simulator import sim, write_lab
 
@@ -135,8 +136,8 @@ def evicted(peers: int, records: int) -> None:
         len(it)  # computes every record
         return call(views(peers)[name], it)
 
-    budget = min(_memory.budget(), records * CACHED_BYTES)
-    with patch.object(_memory, "budget", return_value=budget):
+    budget = min(memory.budget(), records * CACHED_BYTES)
+    with patch.object(memory, "budget", return_value=budget):
         print(f"  evicted {name}, with a budget of {budget / 1e6:,.0f} MB: {median_ms(trial)}")
 
 

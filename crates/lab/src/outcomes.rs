@@ -12,7 +12,7 @@ use serde::Serialize;
 
 pub use receipt::Receipt;
 
-/// The version of the stored form, which `python/peerglass/_workload_tables.py` reads.
+/// The version of the stored form, which `python/peerglass/_records/workload_tables.py` reads.
 const VERSION: u32 = 1;
 
 /// The downloads and lookups of a run. Times are in seconds.

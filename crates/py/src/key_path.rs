@@ -1,7 +1,7 @@
 //! The key that an error in a scenario is about.
 //!
 //! The released error types hold a line number in the scenario's TOML. A user who built the
-//! scenario from Python arguments has never seen that text, so `python/peerglass/_key_errors.py`
+//! scenario from Python arguments has never seen that text, so `peerglass/_scenario/key_errors.py`
 //! gets the key's path instead.
 
 use peerglass_lab::memory::MemoryError;

@@ -11,9 +11,10 @@ from dataclasses import dataclass, field, replace
 from time import monotonic
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from peerglass import _arguments, _native, units
+from peerglass import _native, units
 from peerglass._interrupt import StickyInterrupt
 from peerglass._native import PeerglassError
+from peerglass._scenario import arguments
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Ask, World
 
@@ -130,7 +131,7 @@ def time_limit(seconds: units.Duration | None, name: str = "seconds") -> float:
 def goal(reach: str | Callable[[World], object] | None) -> Callable[[World], object] | None:
     """Returns the argument `reach` as a function."""
     if reach is None or callable(reach):
-        _arguments.refuse_lazy_laws([reach])
+        arguments.refuse_lazy_laws([reach])
         return reach
     if not isinstance(reach, str):
         raise PeerglassError(f"`reach` is {reach!r}: pass an event's name, or a function")

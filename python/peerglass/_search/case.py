@@ -12,9 +12,10 @@ import tomllib
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from peerglass import _native, _saving
+from peerglass import _native
+from peerglass._drawing import saving
 from peerglass._native import PeerglassError
-from peerglass._protocol_keys import ProtocolTables
+from peerglass._scenario.protocol_keys import ProtocolTables
 from peerglass._search.counterexample import lacks_invariant, misfit
 from peerglass._search.invariants import name_of
 from peerglass._search.story import shown
@@ -59,7 +60,7 @@ class Case(NamedTuple):
     def write(self, file: str | Path) -> Path:
         text = _native.move_case(self.text, self.file, Path(file)) if self.file else self.text
         head = {"version": _VERSION} | (self.origin._asdict() if self.origin else {})
-        return _saving.write(file, f"{_MARK}{json.dumps(head)}\n{text}")
+        return saving.write(file, f"{_MARK}{json.dumps(head)}\n{text}")
 
     def has_tables_of(self, scenario: Scenario) -> bool:
         """Returns whether the protocol's table, such as `raft`, is the same in `scenario`."""

@@ -8,9 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from peerglass import _arguments, _native, _platform, units
+from peerglass import _native, _platform, units
 from peerglass._global_rngs import SearchRngs
 from peerglass._outcome import Setup
+from peerglass._scenario import arguments
 from peerglass._search import Request, counterexample, probes, workloads
 from peerglass._search.invariants import Watch
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
@@ -64,11 +65,11 @@ def _complete(request: Request, scenario: Scenario, protocol: Setup, keys: Keys)
     """Adds to `request` what follows from a scenario with these `keys`, and warns of the rest."""
     name, network = request.method, keys.get("network", {})
     why = f"`{name}` chooses its own faults and measures nothing; `simulate` uses this key"
-    given, unused = dict(scenario._keys), [*_arguments.NOT_CHECKED]
+    given, unused = dict(scenario._keys), [*arguments.NOT_CHECKED]
     if "bandwidth" in network:  # It decides which messages travel on streams.
         others = {f"network.{key}": True for key in network if key != "bandwidth"}
         given, unused = given | {"network": None} | others, [*unused, *others]
-    _arguments.warn_of_unused(given, unused, why, stacklevel=7 if name == "recheck" else 6)
+    arguments.warn_of_unused(given, unused, why, stacklevel=7 if name == "recheck" else 6)
     request.is_max_min = network.get("bandwidth") == "max-min"
     duration = min(units.nanoseconds(keys["duration"]), 2**63)
     is_graded = bool(probes.stand_ins(protocol.classes))

@@ -8,7 +8,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
-from peerglass import _native, _saving
+from peerglass import _native
+from peerglass._drawing import saving
 from peerglass._native import PeerglassError
 from peerglass._search import Request
 from peerglass._search.story import beginning, shown
@@ -105,7 +106,7 @@ def write(file: str | Path, example: Counterexample, story: list[str]) -> Path:
     members = [f"{json.dumps(name)}: {json.dumps(value)}" for name, value in head.items()]
     for name, items in (("story", story), ("events", events)):
         members.append(f'"{name}": [\n  ' + ",\n  ".join(map(json.dumps, items)) + "\n ]")
-    return _saving.write(file, "{\n " + ",\n ".join(members) + "\n}\n")
+    return saving.write(file, "{\n " + ",\n ".join(members) + "\n}\n")
 
 
 def read(file: Path) -> Counterexample:

@@ -9,8 +9,9 @@ from __future__ import annotations
 import warnings
 from typing import TYPE_CHECKING, Any
 
-from peerglass import _arguments, units
+from peerglass import units
 from peerglass._native import Context, PeerglassError
+from peerglass._scenario import arguments
 from peerglass._search import Request
 from peerglass.discovery import Discovery
 from peerglass.kademlia import Kademlia
@@ -69,7 +70,7 @@ def _observed(scenario: Scenario) -> tuple[dict[int, int], list[tuple[int, Ask]]
         def find(self, item: bytes, cx: Context) -> None: ...
 
     listening = scenario.but(protocol=Listener, invariants=(), at_rest=())
-    for key in (*_arguments.NOT_CHECKED, "parameters", "classes", "builtin_laws"):
+    for key in (*arguments.NOT_CHECKED, "parameters", "classes", "builtin_laws"):
         listening._keys.pop(key, None)
     # It warns that no operation has ended.
     with warnings.catch_warnings(action="ignore", category=UserWarning):

@@ -11,7 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from peerglass import _saving, _search
+from peerglass import _search
+from peerglass._drawing import saving
 from peerglass._native import PeerglassError
 from peerglass._search import counterexample as _counterexample
 from peerglass._search.result import Finding, Result, Verdict
@@ -114,7 +115,7 @@ class WorldFound:
         faults = [vars(it) | {"at": it.at._asdict()} for it in plan.faults]
         head = {"format": FORMAT, "version": VERSION, "story": self._story()}
         saved = head | plan._asdict() | {"faults": faults}
-        return _saving.write(path, json.dumps(saved, indent=1) + "\n")
+        return saving.write(path, json.dumps(saved, indent=1) + "\n")
 
     def _story(self) -> list[str]:
         failed = self._require_failure()

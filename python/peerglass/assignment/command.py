@@ -11,7 +11,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from peerglass import _platform, _saving
+from peerglass import _platform
+from peerglass._drawing import saving
 from peerglass._native import PeerglassError
 from peerglass._platform import path_argument
 from peerglass.assignment import (
@@ -265,7 +266,7 @@ def _outputs(args: argparse.Namespace, task: Task, roster: _roster.Roster | None
 
 def _save(file: Path, text: str) -> None:
     with _files.creating(file):
-        _saving.write(file, text)
+        saving.write(file, text)
 
 
 def _outcomes(args: argparse.Namespace, solution: Path) -> list[Outcome]:

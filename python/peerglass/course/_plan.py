@@ -12,7 +12,7 @@ from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from peerglass._arguments import NOT_CHECKED
+from peerglass._scenario.arguments import NOT_CHECKED
 from peerglass.course._build import Build, parameters, replaced_classes, roles
 from peerglass.course._search import OPTIONS, Check, Explore, Hunt, Script, Search, with_options
 

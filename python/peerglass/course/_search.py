@@ -11,9 +11,9 @@ from functools import partial
 from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
-from peerglass._arguments import NOT_CHECKED
 from peerglass._native import PeerglassError
 from peerglass._outcome import UnrestWarning
+from peerglass._scenario.arguments import NOT_CHECKED
 from peerglass.course import _coverage, _statements
 from peerglass.course._build import Build, build, roles
 from peerglass.course._report import WIDTH, Report, cut_short

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any, Literal, Self, Unpack
 
 from peerglass import _native
-from peerglass._arguments import renamed
 from peerglass._native import PeerglassError
+from peerglass._scenario.arguments import renamed
 from peerglass.net._discovery import Discovery, _discovering
 from peerglass.net._fork import _resources
 from peerglass.net._keys import _as_json, _carrier_names, _for_betanet, _Keys, _with_nat_traversal

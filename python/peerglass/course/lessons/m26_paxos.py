@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from string import ascii_uppercase
 
 import peerglass as pg
-from peerglass._classes import renamed
+from peerglass._scenario.classes import renamed
 from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module, Script
 from peerglass.course._search import Explore
 from peerglass.course.lessons._figures import derived

@@ -11,9 +11,9 @@ from collections.abc import Iterable
 from functools import cached_property
 from typing import Any
 
-from peerglass._lookup_bytes import Records, count_bytes
 from peerglass._native import PeerglassError
-from peerglass._rows import Rows
+from peerglass._records.lookup_bytes import Records, count_bytes
+from peerglass._records.rows import Rows
 from peerglass.table import Table
 
 FILE = "downloads-and-lookups.json"

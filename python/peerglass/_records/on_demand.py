@@ -17,8 +17,9 @@ import weakref
 from pathlib import Path
 from typing import Any
 
-from peerglass import _memory, _native, _platform
+from peerglass import _native, _platform
 from peerglass._outcome import Outcome
+from peerglass._records import memory
 from peerglass.run import Run
 
 COUNTED_EVENTS = 50_000
@@ -82,7 +83,7 @@ class OnDemandRun(Run):
             return super()._walk(peer, operation)
         # After a fork, a thread that no longer exists may hold the lock of a checkpoint.
         log = _logs.get(self._key) if os.getpid() == self._process else None
-        records, events = self._simulation.open_operation(log, peer, operation, _memory.budget())
+        records, events = self._simulation.open_operation(log, peer, operation, memory.budget())
         walk = records.walk(peer, operation)
         self._walked_events += events
         return walk
@@ -121,7 +122,7 @@ class OnDemandRun(Run):
         others = _caches.copy()
         if next(reversed(others), None) is self._key:
             return others[self._key]
-        budget = _memory.budget()
+        budget = memory.budget()
         if (cache := others.pop(self._key, None)) is None:
             cache = self._simulation.open(budget)
         _caches[self._key] = cache = _caches.pop(self._key, cache)

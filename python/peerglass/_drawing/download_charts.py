@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple, TypeVar
 
 from peerglass._native import PeerglassError
-from peerglass._workload_tables import Row, WorkloadTables
+from peerglass._records.workload_tables import Row, WorkloadTables
 
 MAX_CURVES = 90
 """The downloads whose progress is drawn, shared equally among the classes."""

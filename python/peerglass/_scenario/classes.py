@@ -9,8 +9,8 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
 from peerglass import slips
-from peerglass._arguments import peer_number
 from peerglass._native import PeerglassError
+from peerglass._scenario.arguments import peer_number
 from peerglass.bittorrent import BitTorrent
 from peerglass.protocol import Protocol
 from peerglass.swarm import Swarm

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from peerglass import _guesses
-from peerglass._file_form import KeyPath, form_of, written
+from peerglass._scenario.file_form import KeyPath, form_of, written
 from peerglass.keys import Changes
 
 _OF_A_FAULT = {"for": "the end", "who": "the peers", "from": "the senders", "to": "the receivers"}

@@ -1,6 +1,6 @@
 """The live controls: which are possible now, and the call of the stepping API that each makes.
 
-A request selects among what `offered` lists, or has a text that `_live_requests` parses. Nothing in
+A request selects among what `offered` lists, or has a text that `live_requests` parses. Nothing in
 it is evaluated or copied into code.
 """
 
@@ -10,8 +10,9 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from peerglass import _live_requests, faults
-from peerglass._live_requests import Control, line
+from peerglass import faults
+from peerglass._live import requests as live_requests
+from peerglass._live.requests import Control, line
 from peerglass._native import PeerglassError
 from peerglass.interception import InFlight, Timer
 from peerglass.simulation import Simulation
@@ -57,8 +58,8 @@ def offered(sim: Simulation, peer: int | None) -> Json:
         "crash": is_up,
         "restart": not is_up and not is_final and sim.peers[peer].state is not None,
         "timers": [[_timer_id(it), _timer_label(it)] for it in timers[:_LISTED]],
-        "requests": [*enumerate(_live_requests.listed(sim, peer))][:_LISTED],
-        "forms": _live_requests.forms(sim, peer)[:_LISTED],
+        "requests": [*enumerate(live_requests.listed(sim, peer))][:_LISTED],
+        "forms": live_requests.forms(sim, peer)[:_LISTED],
     }
 
 
@@ -85,9 +86,9 @@ def chosen(sim: Simulation, request: Json) -> Control:
             python = f"sim.fire(sim.timers[{index}])  # p{peer}: {_timer_label(timers[index])}"
             return Control(lambda: sim.fire(timers[index]), python)
         case {"do": "ask", "peer": int(peer), "text": str(text)}:
-            return _live_requests.typed(sim, peer, text)
+            return live_requests.typed(sim, peer, text)
         case {"do": "ask", "peer": int(peer), "request": int(number)}:
-            requests = list(_live_requests.listed(sim, peer).values())
+            requests = list(live_requests.listed(sim, peer).values())
             return requests[_find("request", number, range(len(requests)))]
         case {"do": "drop" | "delay" | "duplicate" as kind, "message": int(record)}:
             return _on_message(sim, kind, record, request.get("by"))

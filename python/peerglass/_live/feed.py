@@ -6,7 +6,7 @@ import json
 from typing import Any
 
 from peerglass import _native
-from peerglass._live_picture import Picture
+from peerglass._live.picture import Picture
 from peerglass.simulation import Simulation
 
 

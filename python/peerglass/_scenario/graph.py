@@ -10,8 +10,8 @@ from datetime import timedelta
 from numbers import Integral, Real
 from typing import Any
 
-from peerglass._iterables import in_order, listed
 from peerglass._native import PeerglassError
+from peerglass._scenario.iterables import in_order, listed
 from peerglass._warn import warn
 from peerglass.units import nanoseconds
 

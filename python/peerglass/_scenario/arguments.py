@@ -9,8 +9,8 @@ import warnings
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeVar
 
-from peerglass._file_form import in_file_form
 from peerglass._native import PeerglassError
+from peerglass._scenario.file_form import in_file_form
 
 T = TypeVar("T")
 

@@ -18,7 +18,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from peerglass._arrows import arrows
+from peerglass._drawing.arrows import arrows
 from peerglass.units import _counted
 
 if TYPE_CHECKING:

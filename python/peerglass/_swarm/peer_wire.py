@@ -20,7 +20,7 @@ from collections import defaultdict, deque
 from typing import Any
 
 from peerglass._native import Context, Peer
-from peerglass._torrent import Part, Torrent, Wire
+from peerglass._swarm.torrent import Part, Torrent, Wire
 from peerglass.kademlia import are_numbers, decided
 from peerglass.protocol import message
 from peerglass.swarm import Block, File, Have, Swarm, _Disconnect

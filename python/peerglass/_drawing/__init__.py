@@ -1,0 +1,1 @@
+"""Draws and saves topologies and charts."""

@@ -1,0 +1,38 @@
+"""Imports private modules by the names that they have in the pickles of earlier releases.
+
+A pickle names the module of each class. List a module here when you move it, if a user can hold
+an instance of one of its classes, also inside a public object.
+"""
+
+import importlib
+import sys
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any, cast
+
+MODULES = {
+    "peerglass._case": "peerglass._search.case",
+    "peerglass._counterexample": "peerglass._search.counterexample",
+    "peerglass._graph": "peerglass._scenario.graph",
+    "peerglass._live_peers": "peerglass._live.peers",
+    "peerglass._peer_wire": "peerglass._swarm.peer_wire",
+    "peerglass._pipeline": "peerglass._swarm.pipeline",
+    "peerglass._reserve": "peerglass._swarm.reserve",
+    "peerglass._torrent": "peerglass._swarm.torrent",
+    "peerglass._world_found": "peerglass._world.found",
+    "peerglass._world_inputs": "peerglass._world.inputs",
+}
+
+
+class Importer:
+    """An import hook for `MODULES`. Entries in `sys.modules` would import them all at the start."""
+
+    def find_spec(self, fullname: str, path: object, target: object = None) -> ModuleSpec | None:
+        # The base class of loaders is in `importlib.abc`, which is slow to import.
+        return ModuleSpec(fullname, cast("Any", self)) if fullname in MODULES else None
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[module.__name__] = importlib.import_module(MODULES[module.__name__])

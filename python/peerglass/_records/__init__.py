@@ -1,0 +1,1 @@
+"""The parts of `Run`: where its records are, what they lack, and the tables made from them."""
