@@ -51,6 +51,7 @@ from peerglass.protocol import (
     Ask,
     Emission,
     Event,
+    InvariantViolated,
     LawBroken,
     Protocol,
     SeenPeer,
@@ -90,7 +91,6 @@ else:
 
 
 open = open_run
-InvariantViolated = LawBroken
 
 if _platform.WINDOWS:
     # Otherwise `print(report)` raises when output is redirected. Only such writes change.

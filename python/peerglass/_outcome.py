@@ -9,11 +9,11 @@ from typing import Any, NamedTuple
 
 from peerglass._native import Peer, PeerglassError
 from peerglass._warn import warn
-from peerglass.protocol import Law, Protocol
+from peerglass.protocol import Invariant, Protocol
 
 
 class UnrestWarning(UserWarning):
-    """A run ended before it came to rest, so its `at_rest` laws have no verdict."""
+    """A run ended before it came to rest, so its `at_rest` invariants have no verdict."""
 
 
 class Call(NamedTuple):
@@ -43,8 +43,8 @@ class Outcome:
         """The first type of message that its size has spared from a fault, and that fault."""
         self.order: list[tuple[int, int | None]] = []
         """The start of each ask with its peer, and each `cx.done` with `None`."""
-        self.verdicts: dict[Law, str] = {}
-        """What consistency laws say of the asks so far: nothing if they hold."""
+        self.verdicts: dict[Invariant, str] = {}
+        """What consistency invariants say of the asks so far: nothing if they hold."""
 
     def note(self, ask: int, peer: int | None) -> None:
         """Adds the start or the end of an ask."""
@@ -64,7 +64,7 @@ class Outcome:
         return list(calls.values())
 
     def warn_of_unrest(self) -> None:
-        """Warns the caller's caller if `at_rest` laws have no verdict."""
+        """Warns the caller's caller if `at_rest` invariants have no verdict."""
         if self.unrest is not None:
             warnings.warn(f"the `at_rest` laws {self.unrest}", UnrestWarning, stacklevel=3)
 
@@ -137,8 +137,8 @@ class Setup(NamedTuple):
     main: Kind
     others: dict[int, Kind]
     commands: list[Any]
-    laws: list[Law]
-    at_rest: list[Law]
+    laws: list[Invariant]
+    at_rest: list[Invariant]
     progress_within: float | None
     every_event: bool
     shows_attributes: bool

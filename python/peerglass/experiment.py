@@ -199,8 +199,8 @@ class Experiment:
         for variant, seed in trials:
             scenario = self._scenarios[variant]
             # The error of a violated invariant has the run, whose records explain it.
-            has_laws = scenario._laws or scenario._at_rest
-            capture = ("full" if own else "summary") if has_laws else needed
+            has_invariants = scenario._laws or scenario._at_rest
+            capture = ("full" if own else "summary") if has_invariants else needed
             run = scenario.simulate(seed, capture=capture, progress=False)
             measured = {name: _number(name, measure(run)) for name, measure in own.items()}
             rows.append(self._native.row(variant, seed, json.dumps(run.summary), measured))

@@ -49,7 +49,7 @@ class Found:
         # Searches pass a `Result`. The other forms are released.
         if not isinstance(answer, Result):
             answer = Result.of(answer.get("request") or Request("check"), answer)
-        answer.has_rest_laws |= has_rest_laws
+        answer.has_rest_invariants |= has_rest_laws
         self._result, finding = answer, answer.finding
         self.rested: bool = answer.rested
         """Whether some run became quiescent: no message in flight, and no timer with an effect.

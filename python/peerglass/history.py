@@ -25,7 +25,7 @@ from peerglass import _native
 from peerglass._models import ClassModel, as_json, plain_command, plain_value
 from peerglass._native import Peer, PeerglassError
 from peerglass._outcome import Call
-from peerglass.protocol import Law, World
+from peerglass.protocol import Invariant, World
 from peerglass.replay import Replay
 from peerglass.run import Run
 
@@ -188,45 +188,45 @@ def invariant(
     initial: Any = None,
     steps: int | None = None,
     translate: Translate | None = None,
-) -> Law:
-    """Returns the law that the asks so far pass `check` with these arguments.
+) -> Invariant:
+    """Returns the invariant that the asks so far pass `check` with these arguments.
 
-    It works in simulations and in the model checker. If a check is undecided, the law raises
+    It works in simulations and in the model checker. If a check is undecided, the invariant raises
     `PeerglassError`, because it neither holds nor is broken.
     """
 
     def judge(calls: Iterable[Call]) -> Verdict:
         return check(calls, model, consistency, initial=initial, steps=steps, translate=translate)
 
-    def law(world: World) -> None:
+    def holds(world: World) -> None:
         verdicts = world._outcome().verdicts
-        if law not in verdicts:
+        if holds not in verdicts:
             verdict = judge(world.history)
             if verdict.undecided:
-                raise PeerglassError(f"the law `{law.__name__}` is {verdict}; raise `steps`")
-            verdicts[law] = "" if verdict.valid else str(verdict)
-        if verdicts[law]:
-            raise AssertionError(verdicts[law])
+                raise PeerglassError(f"the law `{holds.__name__}` is {verdict}; raise `steps`")
+            verdicts[holds] = "" if verdict.valid else str(verdict)
+        if verdicts[holds]:
+            raise AssertionError(verdicts[holds])
 
     judge(())  # Wrong arguments fail here, and not in the middle of a run.
     level = consistency or _strongest(model)
-    law.__name__ = level.replace("-", "_")
-    law.__doc__ = _PROMISES.get(level, f"The history satisfies `{level}`.")
-    return law
+    holds.__name__ = level.replace("-", "_")
+    holds.__doc__ = _PROMISES.get(level, f"The history satisfies `{level}`.")
+    return holds
 
 
-def linearizable(model: Model = "register", **options: Any) -> Law:
-    """Returns the law that each ask takes effect at one instant between its start and its end."""
+def linearizable(model: Model = "register", **options: Any) -> Invariant:
+    """Returns the invariant that each ask takes effect at one instant while it is in progress."""
     return invariant(model, "linearizable", **options)
 
 
-def sequential(model: Model = "register", **options: Any) -> Law:
-    """Returns the law that one order of all asks explains the results and keeps each peer's."""
+def sequential(model: Model = "register", **options: Any) -> Invariant:
+    """Returns the invariant that one interleaving of the peers' asks explains the results."""
     return invariant(model, "sequential", **options)
 
 
-def read_your_writes(model: Model = "register", **options: Any) -> Law:
-    """Returns the law that no peer reads a value that its own writes have replaced."""
+def read_your_writes(model: Model = "register", **options: Any) -> Invariant:
+    """Returns the invariant that no peer reads a value that its own writes have replaced."""
     return invariant(model, "read-your-writes", **options)
 
 

@@ -11,12 +11,12 @@ the engine expands short forms and validates a scenario.
 
 # No postponed annotations: they are read at run time.
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, NotRequired, Required, TypedDict
 
 from peerglass._scenario.protocol_keys import Integer, Number, ProtocolName, ProtocolTables
-from peerglass.protocol import Ask, Protocol, World
+from peerglass.protocol import Ask, Invariant, Protocol
 from peerglass.units import Duration
 
 # Peers.
@@ -308,9 +308,6 @@ class ExperimentTable(TypedDict, total=False):
 
 
 # The whole.
-
-Invariant = Callable[[World], object]
-"""A function that asserts, or returns whether a property holds."""
 
 
 class Keys(ProtocolTables, total=False):

@@ -20,7 +20,7 @@ from peerglass._live.feed import Feed
 from peerglass._live.picture import Picture
 from peerglass._native import PeerglassError
 from peerglass.course._sandbox import ENDLESS, SystemModel, system_model
-from peerglass.protocol import LawBroken
+from peerglass.protocol import InvariantViolated
 from peerglass.simulation import Simulation
 from peerglass.units import seconds as to_seconds
 
@@ -160,7 +160,7 @@ class Session:
         reply: Json = {}
         try:
             reply |= self._carry_out(request)
-        except LawBroken:
+        except InvariantViolated:
             pass  # The replay shows it.
         except Exception as error:  # A protocol's handler can raise anything.
             kind = "" if isinstance(error, PeerglassError) else f"{type(error).__name__}: "
@@ -229,7 +229,7 @@ class Session:
             control.call()
             sim.run_until(sim.now)
         except Exception as error:
-            if "text" in request and not isinstance(error, LawBroken):
+            if "text" in request and not isinstance(error, InvariantViolated):
                 # A typo that only a handler or a checker notices must not end the run.
                 error.add_note("the request is taken back")
                 sim = sim.fork(at=before) if sim is self._sim else self._sim
@@ -322,7 +322,7 @@ def _is_idle(sim: Simulation) -> bool:
 
 def _state(sim: Simulation) -> str:
     if sim._stopped_by is not None:
-        return "violated" if sim._stopped_by == LawBroken.__name__ else "failed"
+        return "violated" if sim._stopped_by == InvariantViolated.__name__ else "failed"
     return "running" if sim.now < sim.duration else "ended"
 
 

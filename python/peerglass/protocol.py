@@ -14,6 +14,7 @@ from typing import (
     Any,
     Literal,
     NamedTuple,
+    Self,
     SupportsIndex,
     TypeVar,
     cast,
@@ -225,16 +226,16 @@ class _Peers(NamedTuple):
 class World(_Peers):
     """The global state that an invariant inspects.
 
-    Only simulations have `now` and `timeline`. The model checker skips a law that reads them, and
-    reports its search as incomplete.
+    Only simulations have `now` and `timeline`. The model checker skips an invariant that reads
+    them, and reports its search as incomplete.
     """
 
     # Both are for the engine, which sets the first and reads the second.
     _timed: tuple[float, tuple[Emission, ...]] | None = None
     _has_lacked_times = False
     # The engine clears that flag after each invariant. This one stays, for the search's verdict.
-    _has_skipped_law = False
-    # The same for the history, which the model checker tracks only if a law needs it.
+    _has_skipped_invariant = False
+    # The same for the history, which the model checker tracks only if an invariant needs it.
     _asks: Outcome | None = None
     _has_lacked_asks = False
 
@@ -264,15 +265,16 @@ class World(_Peers):
 
     def _times(self) -> tuple[float, tuple[Emission, ...]]:
         if self._timed is None:
-            self._has_lacked_times = self._has_skipped_law = True
+            self._has_lacked_times = self._has_skipped_invariant = True
             raise PeerglassError("`now` and `timeline` exist only in simulations")
         return self._timed
 
 
-Law = Callable[[World], None]
+Invariant = Callable[[World], object]
+"""A function that asserts, or returns whether a property holds."""
 
 
-class LawBroken(AssertionError, PeerglassError):
+class InvariantViolated(AssertionError, PeerglassError):
     """An invariant was violated. `run` holds the records up to the violation."""
 
     run: Run
@@ -289,7 +291,7 @@ class LawBroken(AssertionError, PeerglassError):
         return self._restore, (self.args, records), state
 
     @classmethod
-    def _restore(cls, args: tuple[object, ...], records: Path | dict[Path, bytes]) -> LawBroken:
+    def _restore(cls, args: tuple[object, ...], records: Path | dict[Path, bytes]) -> Self:
         from peerglass.run import Run
 
         error, holder = cls(*args), None
@@ -304,6 +306,11 @@ class LawBroken(AssertionError, PeerglassError):
                 records = Path(holder.name)
             error.run = Run(records, _holder=holder)
         return error
+
+
+# The released names. Pickles of 0.1.4 look for `LawBroken` in this module.
+Law = Invariant
+LawBroken = InvariantViolated
 
 
 def survivors(protocol: type[Protocol]) -> list[str]:

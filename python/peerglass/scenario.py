@@ -27,9 +27,9 @@ from peerglass.faults import _warn_of_void_partitions, as_table
 from peerglass.found import Found
 from peerglass.interception import Action, Interceptor
 from peerglass.kademlia import Kademlia
-from peerglass.keys import Changes, Fault, Invariant, Keys
+from peerglass.keys import Changes, Fault, Keys
 from peerglass.progress import Progress, shown
-from peerglass.protocol import Ask, Law, LawBroken, Protocol, World, survivors
+from peerglass.protocol import Ask, Invariant, InvariantViolated, Protocol, World, survivors
 from peerglass.run import Run
 from peerglass.simulation import Simulation
 from peerglass.swarm import Swarm
@@ -401,7 +401,7 @@ class Scenario:
         outcome.warn_of_unrest()
         outcome.warn_of_spared()
         if broken is not None:
-            error = LawBroken(broken)
+            error = InvariantViolated(broken)
             error.run = run
             raise error
         if self._shares_files:
@@ -486,8 +486,8 @@ class Scenario:
         return dict(_native.builtin_laws(self.to_toml(), self._file))
 
     @property
-    def _native_laws(self) -> tuple[Law, ...]:
-        """The laws on a built-in protocol. Those on a class are checked by the engine."""
+    def _native_laws(self) -> tuple[Invariant, ...]:
+        """The invariants on a built-in protocol. Those on a class are checked by the engine."""
         return self._laws if self._protocol is None else ()
 
     def check(
@@ -583,7 +583,7 @@ class Scenario:
         return self._protocol
 
     def told(self) -> tuple[str, Path, _native.NativeProtocol | None]:
-        """Returns the text, the file, and the class with its commands, `survives` and laws."""
+        """Returns the text, the file and the class with its commands, `survives` and invariants."""
         if self._protocol is None:
             return self.to_toml(), self._file, None
         commands = [copy.deepcopy(ask.command) for ask in self._asks]

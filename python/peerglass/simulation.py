@@ -25,7 +25,7 @@ from peerglass.faults import Fault, as_table
 from peerglass.interception import Action, InFlight, Intercepted, Interceptor, Timer, _delay_ns
 from peerglass.keys import _FileOperation
 from peerglass.progress import Progress, shown
-from peerglass.protocol import Law, LawBroken
+from peerglass.protocol import Invariant, InvariantViolated
 from peerglass.replay import Replay
 from peerglass.request import UNANSWERED, Begun, Reply, Request, begun
 from peerglass.run import Row, Run
@@ -68,7 +68,7 @@ class Simulation:
         scenario: Scenario,
         seed: int | None,
         *,
-        laws: Sequence[Law],
+        laws: Sequence[Invariant],
         intercept: Interceptor | None,
         actions: Iterable[Action] = (),
         folder: str | Path | None = None,
@@ -76,7 +76,7 @@ class Simulation:
         observe: str = "full",
         force: bool = False,
     ) -> None:
-        arguments.refuse_lazy_laws(laws)
+        arguments.refuse_lazy_invariants(laws)
         actions = _checked(actions, intercept)
         holder = None if folder else _platform.HeldFolder()
         self._folder = Path(folder or (holder.name if holder else "."))
@@ -93,7 +93,7 @@ class Simulation:
             builtin_laws=scenario._has_builtin_laws,
         )
         self.intercept = intercept
-        self._scenario, self._force, self._laws = scenario, force, list(laws)
+        self._scenario, self._force, self._invariants = scenario, force, list(laws)
         self._outcome = setup.outcome if setup else None
         self._rngs = scenario._global_rngs(setup, self.seed)
         self._traces = scenario._traces()
@@ -247,7 +247,7 @@ class Simulation:
                     tell(told := share)
             if waiting := [*self._timed, *self._verdicts.values()]:
                 raise self._mismatch(waiting[0])
-            # A law may depend on the time, which has passed even if no state has changed.
+            # An invariant may depend on the time, which has passed even if no state has changed.
             self._checked_changes = -1
             self._call(lambda _: self._native.end())
             if tell is not None:
@@ -292,7 +292,7 @@ class Simulation:
                 "cannot fork: repeating the run gave other records. Handlers must use only `self` "
                 "and `cx` (no globals or clocks), and `state` must not be changed"
             )
-        twin.intercept, twin._laws = self.intercept, self._laws
+        twin.intercept, twin._invariants = self.intercept, self._invariants
         if not is_earlier:
             twin._timed, twin._verdicts = self._timed.copy(), self._verdicts.copy()
             twin._checked_changes = self._checked_changes
@@ -462,7 +462,7 @@ class Simulation:
                 last = action.position
             elif action.time_ns <= until:
                 return self._repeat(action)
-        wanted = pause or ("change" if self._laws else None)
+        wanted = pause or ("change" if self._invariants else None)
         reason = self._call(lambda hook: self._native.advance(until, last, wanted, hook))
         return "busy" if reason == "steps" else reason
 
@@ -536,7 +536,7 @@ class Simulation:
             if self._outcome is None or json.loads(workload)["kind"] != "ask":
                 refusal = self._native.ask(workload, None, hook)
                 return refusal and f"cannot ask: {refusal}"
-            # A law may read the history before the call returns.
+            # An invariant may read the history before the call returns.
             commands = self._outcome.commands
             commands[self._native.last_ask + 1] = command
             refusal = self._native.ask(workload, copy.deepcopy(command), hook)
@@ -549,22 +549,22 @@ class Simulation:
             raise PeerglassError(refusal)
 
     def _call(self, work: Callable[[Hook | None], T]) -> T:
-        """Calls into the engine, and then checks the laws."""
+        """Calls into the engine, and then checks the invariants."""
         if self._stopped_by is not None:
             raise self._stopped()
         self._native.check_running()
         try:
             with self._rngs:
                 result = work(self._decide if self.intercept or self._verdicts else None)
-            broken = self._native.violation() or self._broken_law()
+            broken = self._native.violation() or self._broken_invariant()
         except BaseException as error:
             self._stopped_by = type(error).__name__
             raise
         if self._outcome is not None:
             self._outcome.warn_of_spared()
         if broken is not None:
-            self._stopped_by = LawBroken.__name__
-            error = LawBroken(broken)
+            self._stopped_by = InvariantViolated.__name__
+            error = InvariantViolated(broken)
             error.run = self._close(is_complete=False)
             raise error
         return result
@@ -580,15 +580,15 @@ class Simulation:
         self._done.append(action)
         return action.kind, action.value
 
-    def _broken_law(self) -> str | None:
-        """Checks the laws of a built-in protocol, if anything has changed."""
-        if not self._laws or self._checked_changes == self._native.changes:
+    def _broken_invariant(self) -> str | None:
+        """Checks the invariants of a built-in protocol, if anything has changed."""
+        if not self._invariants or self._checked_changes == self._native.changes:
             return None
         self._checked_changes = self._native.changes
         peers: Any = self.peers
         world = LiveWorld(peers)
         world.view = self._view
-        return self._native.judge(self._laws, world)
+        return self._native.judge(self._invariants, world)
 
     def _close(self, *, is_complete: bool) -> Run:
         if self._run is None:

@@ -91,8 +91,8 @@ class World:
     ) -> None:
         self._record = record
         self._seed = seed
-        self._carriers = _round_trips(renamed("transports", transports, "carriers", carriers))
-        self._world = _native.NetWorld(seed, list(self._carriers.items()), record)
+        self._transports = _round_trips(renamed("transports", transports, "carriers", carriers))
+        self._world = _native.NetWorld(seed, list(self._transports.items()), record)
         self._runner = Runner(self._world, seed, isolated, _date(date, isolated))
         self._runner.loop.is_control = _is_method_of_world
         self._applications: dict[str, Application | None] = {}
@@ -139,10 +139,10 @@ class World:
         but `group` is only a name: no file is read. The peer keeps all three over restarts.
         """
         carriers = renamed("transports", transports, "carriers", carriers)
-        chosen = None if carriers is None else [self._carrier(it) for it in _names(carriers)]
+        chosen = None if carriers is None else [self._transport(it) for it in _names(carriers)]
         self._applications.setdefault(name, None)
         self.crash(name)
-        self._own[name] = self._own.get(name, list(self._carriers)) if chosen is None else chosen
+        self._own[name] = self._own.get(name, list(self._transports)) if chosen is None else chosen
         if group is not None:
             self._world.set_group(name, fspath(group))
         peer = net.Net(self._world.open(name, chosen))
@@ -178,7 +178,7 @@ class World:
 
     def address(self, name: str, carrier: str | None = None) -> str:
         """Returns a peer's address for `connect`, by default on its first transport."""
-        return self._world.address(name, self._own_carrier(name, carrier))
+        return self._world.address(name, self._own_transport(name, carrier))
 
     def listen(self, name: str, address: str, carrier: str | None = None) -> None:
         """Gives a peer an address. Another peer that had it loses it.
@@ -187,13 +187,13 @@ class World:
         """
         if carrier is None and address.startswith(("ws://", "wss://")):
             carrier = "websocket"
-        self._world.listen(name, self._own_carrier(name, carrier), address)
+        self._world.listen(name, self._own_transport(name, carrier), address)
 
     def set_rate(self, carrier: str, bytes_per_second: int) -> None:
         """Limits what each peer sends on a transport. Frames queue at the sender."""
         if bytes_per_second < 1:
             raise PeerglassError(f"the rate of {carrier} must be at least 1 byte per second")
-        self._world.set_rate(self._carrier(carrier), int(bytes_per_second))
+        self._world.set_rate(self._transport(carrier), int(bytes_per_second))
 
     def set_discovery(self, carrier: str, enabled: bool) -> None:
         """Sets whether peers discover each other on a transport, as on a LAN (the default).
@@ -201,7 +201,7 @@ class World:
         Without discovery it is connection-oriented, like WebSocket: peers dial addresses from cards
         or `connect`, and notice when the other end is down.
         """
-        self._world.set_discovery(self._carrier(carrier), enabled)
+        self._world.set_discovery(self._transport(carrier), enabled)
 
     def cut(self, one: str, other: str) -> None:
         """Drops all frames between two peers, including those in flight, until `heal`."""
@@ -266,7 +266,7 @@ class World:
         if not (0 <= loss <= 1 and 0 <= doubles <= 1):
             raise PeerglassError("`loss` and `doubles` are probabilities from 0 to 1: 40 % is 0.4")
         delay, lasting = _seconds(delay), _seconds(lasting)
-        self._world.trouble(self._carrier(carrier), loss, doubles, delay, lasting)
+        self._world.trouble(self._transport(carrier), loss, doubles, delay, lasting)
 
     def partition(self, side: Iterable[str], *, lasting: Duration) -> None:
         """Cuts the peers of `side` off from all others for the next `lasting` seconds."""
@@ -369,12 +369,12 @@ class World:
     def _peer(self, name: str) -> str:
         return _known("peer", name, self._applications)
 
-    def _carrier(self, name: str) -> str:
-        return _known("transport", name, self._carriers)
+    def _transport(self, name: str) -> str:
+        return _known("transport", name, self._transports)
 
-    def _own_carrier(self, name: str, carrier: str | None) -> str:
+    def _own_transport(self, name: str, transport: str | None) -> str:
         own = self._own[self._peer(name)]
-        return _known(f"transport of {name}", carrier or next(iter(own), ""), own)
+        return _known(f"transport of {name}", transport or next(iter(own), ""), own)
 
 
 def _round_trips(transports: Mapping[str, Duration] | None) -> dict[str, float]:

@@ -18,7 +18,7 @@ from sizes import LONG, long_after, long_unless, sampled, sized
 
 pytestmark = pytest.mark.untraced
 
-VIOLATIONS = ("AssertionError in ", "LawBroken in ")
+VIOLATIONS = ("AssertionError in ", "InvariantViolated in ")
 """Another exception, or a timeout, would not show that a test sees the mistake."""
 
 BATCHES = {

@@ -108,7 +108,7 @@ def test_a_simulation_breaks_the_law_and_its_stored_run_has_the_same_verdict(
     lab = pg.Scenario(Register, peers=2, asks=asks, laws=[history.linearizable()])
     assert history.check(lab.simulate(folder=tmp_path / "good")).valid
     assert history.check(tmp_path / "good").valid
-    with pytest.raises(pg.LawBroken, match=r'could only have returned \[1,"a"\]') as raised:
+    with pytest.raises(pg.InvariantViolated, match=r'could only have returned \[1,"a"\]') as raised:
         lab.but(parameters={"reads_locally": True}).simulate(faults=[cut])
     assert impossible(raised.value.run.replay()) == ["ask 2"]
     run = lab.but(parameters={"reads_locally": True}, laws=[]).simulate(faults=[cut])

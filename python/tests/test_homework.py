@@ -73,7 +73,7 @@ def test_a_replay_has_the_asks_and_the_reasons_of_steps() -> None:
 
 def test_only_a_check_after_every_event_sees_a_short_overlap() -> None:
     assert mutex(TiedMutex, 2).simulate().rested
-    with pytest.raises(pg.LawBroken, match=r"\[p0, p1\] are inside") as broken:
+    with pytest.raises(pg.InvariantViolated, match=r"\[p0, p1\] are inside") as broken:
         mutex(TiedMutex, 2, every_event=True).simulate()
     run = broken.value.run
     assert [state.role for state in run.states.values()] == ["inside", "inside"]
@@ -97,7 +97,7 @@ def test_a_counterexample_has_the_states_and_steps_of_its_events() -> None:
 
 
 def test_a_simulation_at_rest_shows_the_deadlock() -> None:
-    with pytest.raises(pg.LawBroken, match="p0 still waits"):
+    with pytest.raises(pg.InvariantViolated, match="p0 still waits"):
         mutex(DeadlockedMutex, 2).simulate(capture="off")
 
 
@@ -117,7 +117,7 @@ def test_a_run_that_is_not_at_rest_says_so(changes: dict[str, Any], why: str) ->
 
 def test_the_timers_of_a_peer_that_stays_down_do_not_prevent_rest() -> None:
     lab = mutex(Mutex, 2, parameters={"hold": 100}, model={"permanent_crashes": True})
-    with pytest.raises(pg.LawBroken, match="p1 still waits"):
+    with pytest.raises(pg.InvariantViolated, match="p1 still waits"):
         lab.simulate(faults=[pg.crash(0, at="5 s")])
 
 
@@ -174,7 +174,7 @@ def test_lamport_clocks_respect_causality_and_the_bug_does_not() -> None:
     for seed in seeds(range(3)):
         history = TOKENS.simulate(seed).history
         assert len(history) == 2 and all(call.result >= 12 for call in history)
-    with pytest.raises(pg.LawBroken, match="before it was sent"):
+    with pytest.raises(pg.InvariantViolated, match="before it was sent"):
         TOKENS.but({"parameters.takes_maximum": False}).simulate()
 
 

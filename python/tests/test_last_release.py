@@ -38,6 +38,7 @@ MOVED = {
     "peerglass._invariant_probes": "peerglass._search.invariants",
     "_case, _search_command": "_search_command; import peerglass._search.case as _case",
     ", _simulated_hunt\n": "; import peerglass._search.simulated as _simulated_hunt\n",
+    '"LawBroken in "': '"InvariantViolated in "',
     "._answer['again']": "._result.again",
     '._answer.get("says")': '._summary()["says"]',
 }

@@ -77,7 +77,7 @@ class User(Client):
         sim = self.session.simulation
         try:
             sim.run_until(sim.now + seconds)
-        except pg.LawBroken:
+        except pg.InvariantViolated:
             self.use("look")
 
     def options(self, peer: int) -> list[dict[str, Any]]:
@@ -291,7 +291,7 @@ def test_a_sandbox_has_no_scripted_fault_and_no_end() -> None:
 def test_a_sandbox_checks_the_periodic_invariants_of_a_built_in_protocol() -> None:
     scenario = pg.Scenario.from_file(Path(__file__).parents[2] / "labs/byzantine-leader.toml")
     simulation = scenario.but(duration=f"{ENDLESS} s", builtin_laws=True).start()
-    with pytest.raises(pg.LawBroken, match=r"log-matching|state-machine-safety"):
+    with pytest.raises(pg.InvariantViolated, match=r"log-matching|state-machine-safety"):
         simulation.run_until(scenario["duration"])
 
 
@@ -302,7 +302,7 @@ def test_the_key_decides_whether_a_run_is_open_ended(
     keys: Any = {"duration": f"{days} d"} | ({} if declared is None else {"open_ended": declared})
     scenario = pg.Scenario.from_file(Path(__file__).parents[2] / "labs/byzantine-leader.toml")
     simulation = scenario.but(keys, builtin_laws=True).start(folder=tmp_path)
-    with pytest.raises(pg.LawBroken) if declared else contextlib.nullcontext():
+    with pytest.raises(pg.InvariantViolated) if declared else contextlib.nullcontext():
         simulation.run_until(scenario["duration"])
     assert pg.Scenario.from_file(tmp_path / "scenario.toml")._keys.get("open_ended") is declared
     idle = pg.Scenario(pg.Protocol, peers=1, open_ended=True).but(keys).start()

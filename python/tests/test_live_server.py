@@ -81,7 +81,7 @@ def assert_the_copied_python_repeats(page: LivePage) -> None:
     """Frames hold the numbers of their records, so equal frames need the same records."""
     page.click("Copy as Python")
     names: dict[str, Any] = {}
-    with contextlib.suppress(pg.LawBroken):
+    with contextlib.suppress(pg.InvariantViolated):
         exec(page.browser.run(f"{ROOT}.querySelector('.live textarea').value"), names)
     page.click("Close")
     replay = names["sim"].replay()

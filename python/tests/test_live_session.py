@@ -57,7 +57,7 @@ class Client:
 
 
 def repeated(program: str, **names: Any) -> pg.Simulation:
-    with contextlib.suppress(pg.LawBroken):
+    with contextlib.suppress(pg.InvariantViolated):
         exec(program, names)
     return names["sim"]
 

@@ -29,8 +29,8 @@ def test_the_examples_of_the_reference_run(page: str, tmp_path: Path) -> None:
 
 def test_the_reference_has_every_exported_name() -> None:
     listed = re.findall(r"^::: peerglass\.(\w+)$", "".join(REFERENCE.values()), re.MULTILINE)
-    # `open` is an alias of `open_run`, and `InvariantViolated` one of `LawBroken`.
-    assert set(pg.__all__) - set(listed) == {"__version__", "open", "InvariantViolated"}
+    # `open` is an alias of `open_run`, and `LawBroken` one of `InvariantViolated`.
+    assert set(pg.__all__) - set(listed) == {"__version__", "open", "LawBroken"}
 
 
 def test_a_docstring_links_to_the_pages_that_it_names() -> None:

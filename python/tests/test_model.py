@@ -80,7 +80,7 @@ def test_simulated_snapshots_are_consistent_only_on_fifo_links() -> None:
         for seed in chosen:
             try:
                 run = scenario.simulate(seed, capture="off")
-            except pg.LawBroken:
+            except pg.InvariantViolated:
                 count += 1
             else:
                 assert run.summary["messages"]["marker"]["delivered"] == 4 * 3

@@ -33,7 +33,7 @@ def family(kind: type[Exception]) -> Iterator[type[Exception]]:
 
 def test_every_exception_is_pickled_with_its_attributes() -> None:
     kinds = {it for it in family(PeerglassError) if it.__module__.startswith("peerglass")}
-    assert {net.CallError, files.NotFoundError, ConformanceError, pg.LawBroken} < kinds
+    assert {net.CallError, files.NotFoundError, ConformanceError, pg.InvariantViolated} < kinds
     for kind in kinds:
         error = kind(*list(inspect.signature(kind.__init__).parameters)[1:])
         error.add_note("a note")
@@ -43,7 +43,7 @@ def test_every_exception_is_pickled_with_its_attributes() -> None:
 
 def pickled_violation(folder: Path | None) -> tuple[bytes, list[Any]]:
     lab = pg.Scenario(PingPong, peers=2, asks=[pg.ask(0, pg.Peer(1))], laws=[lambda _: False])
-    with pytest.raises(pg.LawBroken) as broken:
+    with pytest.raises(pg.InvariantViolated) as broken:
         lab.simulate(folder=folder)
     return pickle.dumps(broken.value), list(broken.value.run.rows())
 

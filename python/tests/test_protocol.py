@@ -78,7 +78,7 @@ def test_the_checker_finds_the_shortest_run_that_breaks_a_law() -> None:
 
 
 def test_a_broken_law_ends_a_simulation_and_gives_its_run() -> None:
-    with pytest.raises(pg.LawBroken, match="p0 was told twice") as broken:
+    with pytest.raises(pg.InvariantViolated, match="p0 was told twice") as broken:
         pings(Gullible).simulate(faults=[pg.copies(1.0)])
     assert broken.value.run.count("kind == event") >= 2
     replay = broken.value.run.replay()

@@ -37,6 +37,7 @@ def test_invariants(name: str) -> None:
             lab.simulate(faults=pg.copies(1))
         lab.but(invariants=[]).simulate(faults=pg.copies(1))
     assert pg.InvariantViolated is pg.LawBroken
+    assert pg.LawBroken.__name__ == "InvariantViolated"
 
 
 def test_the_fault_budget() -> None:

@@ -409,7 +409,7 @@ def test_a_law_of_a_class_sees_an_injected_crash_at_once() -> None:
         assert all(peer.up or peer.state is None for peer in world.peers)
 
     sim = at(PINGS.but(laws=[all_stay_up], every_event=True), NOW)
-    with pytest.raises(pg.LawBroken, match="`all_stay_up` holds") as broken:
+    with pytest.raises(pg.InvariantViolated, match="`all_stay_up` holds") as broken:
         sim.inject(pg.crash(2))
     *_, crash, violation = broken.value.run.rows()
     assert (crash["kind"], violation["name"]) == ("down", "law_broken")
@@ -424,7 +424,7 @@ def test_a_law_of_a_built_in_protocol_sees_a_state_that_lasts_one_round_trip(cap
 
     rows = RAFT.simulate(seed=1).rows("kind == step")
     first = next(row for row in rows if row.get("fields", {}).get("value") == "candidate")
-    with pytest.raises(pg.LawBroken, match="`no_candidate` holds") as broken:
+    with pytest.raises(pg.InvariantViolated, match="`no_candidate` holds") as broken:
         RAFT.but(laws=no_candidate).simulate(seed=1, capture=capture)
     assert broken.value.run.summary["seconds"] == pytest.approx(int(first["t_ns"]) / 1e9)
 
@@ -454,7 +454,7 @@ def test_laws_of_a_built_in_protocol_are_never_skipped() -> None:
     with pytest.raises(pg.PeerglassError, match="experiment cannot check the `invariants`"):
         pg.Experiment({"raft": RAFT.but(laws=[print])}, measures={"n": "peers"})
     fork = at(RAFT.but(laws=[lambda world: world.now < 1 or world.peers[2].up]), 2).fork()
-    with pytest.raises(pg.LawBroken):
+    with pytest.raises(pg.InvariantViolated):
         fork.inject(pg.crash(2))
 
 
@@ -462,5 +462,5 @@ def test_a_law_that_waits_for_a_time_is_checked_although_nothing_changes() -> No
     def late(world: pg.World) -> None:
         assert world.now < 4, "it is late"
 
-    with pytest.raises(pg.LawBroken, match="it is late"):
+    with pytest.raises(pg.InvariantViolated, match="it is late"):
         RAFT.but(laws=[late], faults=[pg.crash(*range(5), at=2)]).simulate()

@@ -182,7 +182,7 @@ class View:
 
 
 class LiveWorld(World):
-    """The `World` of a built-in protocol. Its timeline is built only for laws that read it."""
+    """The `World` of a built-in protocol. Its timeline is built only when it is read."""
 
     view: View
 

@@ -28,8 +28,8 @@ def refuse_instance(protocol: object) -> None:
         raise PeerglassError(f"`protocol` is an instance: pass `{name}` without the parentheses")
 
 
-def refuse_for_own_protocol(keys: Mapping[str, Any], laws: Iterable[Any]) -> None:
-    """Raises if a scenario about a `Protocol` class has a key or a law that would never be used."""
+def refuse_for_own_protocol(keys: Mapping[str, Any], invariants: Iterable[Any]) -> None:
+    """Raises if a scenario about a `Protocol` class would never use a key or an invariant."""
     if keys.get("workload"):
         raise PeerglassError(
             "`workload` is for built-in protocols and Discovery classes: send commands to a "
@@ -42,7 +42,7 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], laws: Iterable[Any]) -> Non
     for key in ("fifo", "permanent_crashes"):
         if key in keys:
             raise PeerglassError(f'`{key}` is a key of `model`: pass model={{"{key}": True}}')
-    refuse_lazy_laws(laws)
+    refuse_lazy_invariants(invariants)
 
 
 def refuse_for_file_sharing(protocol: type, keys: Mapping[str, Any], *, unheard: bool) -> None:
@@ -74,12 +74,12 @@ def refuse_other_asks(asks: Iterable[Any]) -> None:
             raise PeerglassError(f"`asks` holds {ask!r}: write pg.ask(peer, command)")
 
 
-def refuse_lazy_laws(laws: Iterable[Any]) -> None:
-    """Raises if calling one of the laws would not run its body."""
+def refuse_lazy_invariants(invariants: Iterable[Any]) -> None:
+    """Raises if calling one of the invariants would not run its body."""
     lazy = (inspect.isgeneratorfunction, inspect.iscoroutinefunction, inspect.isasyncgenfunction)
-    for law in laws:
-        if any(test(law) for test in lazy):
-            name = getattr(law, "__name__", law)
+    for invariant in invariants:
+        if any(test(invariant) for test in lazy):
+            name = getattr(invariant, "__name__", invariant)
             raise PeerglassError(
                 f"the invariant `{name}` would never run: remove `async` and `yield`"
             )

@@ -131,7 +131,7 @@ def time_limit(seconds: units.Duration | None, name: str = "seconds") -> float:
 def goal(reach: str | Callable[[World], object] | None) -> Callable[[World], object] | None:
     """Returns the argument `reach` as a function."""
     if reach is None or callable(reach):
-        arguments.refuse_lazy_laws([reach])
+        arguments.refuse_lazy_invariants([reach])
         return reach
     if not isinstance(reach, str):
         raise PeerglassError(f"`reach` is {reach!r}: pass an event's name, or a function")

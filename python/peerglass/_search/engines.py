@@ -100,7 +100,8 @@ def _with_duration(scenario: Scenario) -> Scenario:
 def _concluded(scenario: Scenario, result: Result) -> Result:
     """Adds what is the same for all engines, and raises any exception of the search."""
     own = [*map(name_of, (*scenario._laws, *scenario._at_rest))]
-    result.invariants, result.has_rest_laws = [*own, *result.invariants], bool(scenario._at_rest)
+    result.invariants = [*own, *result.invariants]
+    result.has_rest_invariants = bool(scenario._at_rest)
     result.assumed = result.assumed or _native.assumptions(result.request)
     result.add_gaps([WITHOUT_ASSERTS] if sys.flags.optimize and own else [], undecided=True)
     if result.finding and isinstance(example := result.finding.example, case.Case):

@@ -169,7 +169,7 @@ class Watch:
         self.watched += (own := [*map(_Variables, invariants)])
 
         def observer(world: World) -> None:
-            self._has_skipped |= world._has_skipped_law
+            self._has_skipped |= world._has_skipped_invariant
             for variables in () if self._is_isolated else own:
                 variables.observe(world)
 

@@ -57,7 +57,7 @@ class Result:
     finding: Finding | None = None
     gaps: Sequence[str] = ()
     is_undecided: bool = False
-    has_rest_laws: bool = False
+    has_rest_invariants: bool = False
     rested: bool = False
     invariants: Sequence[str] = ()
     assumed: str = ""
@@ -106,7 +106,7 @@ class Result:
 
     @property
     def lacks_rest(self) -> bool:
-        return self.has_rest_laws and not self.rested and not self.finding
+        return self.has_rest_invariants and not self.rested and not self.finding
 
     def add_gaps(self, gaps: Iterable[str], *, undecided: bool = False) -> None:
         """Adds gaps that can hide a run of any length, or even leave an invariant `undecided`."""

@@ -24,7 +24,7 @@ from peerglass._search import Request
 from peerglass._search.case import Case, as_text
 from peerglass._search.invariants import resetting
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
-from peerglass.protocol import LawBroken
+from peerglass.protocol import InvariantViolated
 from peerglass.run import Run
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ def recorded(case: Scenario) -> Run:
         reset()
         try:
             return case.but(_implied_keys(case)).simulate(progress=False)
-        except LawBroken as broken:
+        except InvariantViolated as broken:
             return broken.run
 
 
@@ -163,7 +163,7 @@ class _Runs:
             result.add_gaps(self._gaps())
             return result
         case = scenario._for_one_run(found.faults).but(seed=found.seed)
-        is_violation = isinstance(found.error, LawBroken)
+        is_violation = isinstance(found.error, InvariantViolated)
         result.finding = Finding(
             str(found.error) if is_violation else summary(found.error),
             raised=None if is_violation else found.error,

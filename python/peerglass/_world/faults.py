@@ -111,7 +111,7 @@ class Injector:
             return targets <= world._processes.keys()
         if fault.kind in PARTITIONS:
             return targets < world._applications.keys()
-        return targets <= world._carriers.keys()
+        return targets <= world._transports.keys()
 
     def _inject(self, fault: Fault) -> None:
         world, name, lasting = self._world, fault.targets[0], fault.lasting

@@ -241,7 +241,7 @@ class Choices:
             point = _point(rng, lines, self._crashes)
             return point and Fault(kind, point, lasting, (str(point.peer),))
         if kind not in PARTITIONS:
-            targets = [rng.choice(list(last.world._carriers))]
+            targets = [rng.choice(list(last.world._transports))]
         elif len(peers) > 1:
             targets = sorted(rng.sample(peers, rng.randint(1, len(peers) // 2)))
         else:

@@ -14,14 +14,14 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 caps: set[float] = Findings()
-"""The caps of the violations in this process. The engine passes on only a law's message."""
+"""The caps of the violations in this process. The engine passes on only an invariant's message."""
 
 
 class safety:
-    """Marks a law, a test or a block as a check of safety.
+    """Marks an invariant, a test or a block as a check of safety.
 
     If an assertion in it fails and the test fails, the solution earns at most the fraction `cap` of
-    all points. So does a marked function that returns `False`, as a law may.
+    all points. So does a marked function that returns `False`, as an invariant may.
 
     ```python
     @safety()
@@ -51,7 +51,7 @@ class safety:
         def marked(*arguments: P.args, **keywords: P.kwargs) -> T:
             with self:
                 answer = check(*arguments, **keywords)
-            # A law may also return a verdict with its reason.
+            # An invariant may also return a verdict with its reason.
             if (answer[0] if isinstance(answer, tuple) and answer else answer) is False:
                 caps.add(self._cap)
             return answer

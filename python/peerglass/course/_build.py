@@ -42,7 +42,7 @@ def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
 
 
 def require_peers(peers: int, least: int, reason: str) -> None:
-    """Refuses a size at which even the correct protocol would raise, hang or violate a law."""
+    """Refuses a size at which the correct protocol would raise, hang or violate an invariant."""
     if peers < least:
         raise PeerglassError(f"`peers` is {peers}, but {reason}: pass at least {least}")
 

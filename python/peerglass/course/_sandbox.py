@@ -41,8 +41,10 @@ def without_script(scenario: Scenario, given: Collection[str] = ()) -> Scenario:
         return scenario
     faults = [it for it in keys.get("fault") or () if it["kind"] in _SETTING]
     # "Eventually" has a deadline only in a script, and no endless run can violate it.
-    laws = [it for it in scenario._laws if not (inspect.getdoc(it) or "").startswith("Eventually")]
-    scenario = scenario.but(faults=faults, invariants=laws)
+    invariants = [
+        it for it in scenario._laws if not (inspect.getdoc(it) or "").startswith("Eventually")
+    ]
+    scenario = scenario.but(faults=faults, invariants=invariants)
     if scenario.asks:
         # The report of a scripted crash never comes, but stays in the menu of requests.
         never = scenario["duration"]

@@ -18,7 +18,7 @@ from peerglass.course import _coverage, _statements
 from peerglass.course._build import Build, build, roles
 from peerglass.course._report import WIDTH, Report, cut_short
 from peerglass.found import Found, IncompleteSearchWarning
-from peerglass.protocol import LawBroken, World
+from peerglass.protocol import InvariantViolated, World
 from peerglass.replay import Replay
 from peerglass.run import Run
 from peerglass.scenario import KINDS, Scenario
@@ -136,13 +136,13 @@ class _Simulated:
                 # A report always reads the records, so computing them later would gain nothing.
                 options = {"_eager": True} if self.play is Scenario.simulate else {}
                 run = self.play(scenario, **options)
-            except LawBroken as broken:
+            except InvariantViolated as broken:
                 run, violation = broken.run, str(broken)
         SCENARIOS[run] = scenario
-        for law in self.after:
-            if violation is None and (complaint := _complaint(law, run)) is not None:
-                violation = f"the invariant `{law.__name__}` is violated: {complaint}"
-                view = partial(self._marked, scenario, law.__name__, complaint)
+        for invariant in self.after:
+            if violation is None and (complaint := _complaint(invariant, run)) is not None:
+                violation = f"the invariant `{invariant.__name__}` is violated: {complaint}"
+                view = partial(self._marked, scenario, invariant.__name__, complaint)
         gaps = [str(it.message) for it in caught if it.category is UnrestWarning]
         for it in caught:
             if str(it.message) not in gaps:
@@ -174,16 +174,16 @@ class _Simulated:
         )
 
     def _marked(self, scenario: Scenario, name: str, complaint: str, run: Run) -> Replay:
-        """Repeats the run with a law that fails at its end, so that the records show why."""
+        """Repeats the run with an invariant that fails at its end, so that the records show why."""
         end = run.summary["seconds"]
 
-        def law(world: World) -> None:
+        def invariant(world: World) -> None:
             assert world.now < end, complaint
 
-        law.__name__ = name
+        invariant.__name__ = name
         try:
-            self.play(scenario.but(laws=[law]))
-        except LawBroken as broken:
+            self.play(scenario.but(invariants=[invariant]))
+        except InvariantViolated as broken:
             run = broken.run
         return self.view(run)
 
@@ -263,9 +263,9 @@ def _counterexample(found: Found) -> str:
     return "\n".join(textwrap.fill(line, WIDTH, subsequent_indent=" " * 9) for line in lines)
 
 
-def _complaint(law: Callable[[Run], object], run: Run) -> str | None:
+def _complaint(invariant: Callable[[Run], object], run: Run) -> str | None:
     try:
-        result = law(run)
+        result = invariant(run)
     except AssertionError as error:
         return str(error)
     return None if result is None or result else f"it returned {result}"
@@ -276,7 +276,7 @@ def _invariants(
 ) -> dict[str, str]:
     """Returns the first paragraph of each invariant's docstring, by its name."""
     invariants = _statements.built_in(scenario)
-    for law in (*scenario._laws, *scenario._at_rest, *after):
-        summary = (inspect.getdoc(law) or "").partition("\n\n")[0]
-        invariants[law.__name__] = " ".join(summary.split())
+    for invariant in (*scenario._laws, *scenario._at_rest, *after):
+        summary = (inspect.getdoc(invariant) or "").partition("\n\n")[0]
+        invariants[invariant.__name__] = " ".join(summary.split())
     return invariants

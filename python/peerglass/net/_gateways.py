@@ -41,7 +41,7 @@ class Route:
     rtt: float
     """The sum of the round-trip times that were measured on each link, in seconds."""
     is_slow: bool
-    """Whether a link of the route is on a slow carrier."""
+    """Whether a link of the route is on a slow transport."""
     is_filtered: bool
     """Whether an allow list applies."""
 

@@ -41,7 +41,7 @@ class _Keys(TypedDict, total=False):
     retry: _Table
 
 
-def _carrier_names(listed: list[str | Transport]) -> list[str]:
+def _transport_names(listed: list[str | Transport]) -> list[str]:
     """Returns the names with aliases resolved. A custom transport keeps its name."""
     repeated = [alias for alias, name in _ALIASES.items() if name in listed]
     kept = (one for one in listed if one not in repeated)

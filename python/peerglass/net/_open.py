@@ -15,7 +15,7 @@ from peerglass._native import PeerglassError
 from peerglass._scenario.arguments import renamed
 from peerglass.net._discovery import Discovery, _discovering
 from peerglass.net._fork import _resources
-from peerglass.net._keys import _as_json, _carrier_names, _for_betanet, _Keys, _with_nat_traversal
+from peerglass.net._keys import _as_json, _for_betanet, _Keys, _transport_names, _with_nat_traversal
 from peerglass.net._peer import Net
 from peerglass.net._transport import Transport, _running
 
@@ -62,7 +62,7 @@ def open(
     argument = "transports" if carriers is None else "carriers"
     transports = renamed("transports", transports, "carriers", carriers)
     listed: list[str | Transport] = _as_list(transports or (), str | Transport, argument)
-    names = None if transports is None else _carrier_names(listed)
+    names = None if transports is None else _transport_names(listed)
     if "betanet" in listed:
         keys["websocket"] = _for_betanet(keys.get("websocket"), "websocket" not in listed)
     if enable_nat_traversal is not None:

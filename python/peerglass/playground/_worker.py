@@ -25,7 +25,7 @@ from peerglass.course.lessons._story import listed
 from peerglass.live import Session
 from peerglass.playground._cells import Cells, display
 from peerglass.playground._sources import File, Places, Sources
-from peerglass.protocol import LawBroken
+from peerglass.protocol import InvariantViolated
 
 Reply = dict[str, Any]
 
@@ -235,7 +235,7 @@ class _Session(Session):
         try:
             return super()._carry_out(request)
         except Exception as why:
-            self.raised = None if isinstance(why, LawBroken) else why
+            self.raised = None if isinstance(why, InvariantViolated) else why
             raise
 
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 import peerglass as pg
 from peerglass.course.lessons._story import Caption, Moment
 from peerglass.keys import FaultDict, Network
-from peerglass.protocol import Law
+from peerglass.protocol import Invariant
 
 
 def events(world: pg.World, name: str) -> list[pg.Event]:
@@ -20,15 +20,15 @@ def all_return(world: pg.World) -> None:
         assert call.end is not None or is_excused, f"{call.call!r} at {call.peer} never returns"
 
 
-def with_majority(law: Law) -> Law:
+def with_majority(invariant: Invariant) -> Invariant:
     """Returns an invariant of progress that applies only while more than half of the peers run."""
 
     def conditional(world: pg.World) -> None:
         if 2 * sum(peer.up for peer in world.peers) > len(world.peers):
-            law(world)
+            invariant(world)
 
-    conditional.__name__ = f"{law.__name__}_with_majority"
-    conditional.__doc__ = f"{law.__doc__} This needs a majority that is up."
+    conditional.__name__ = f"{invariant.__name__}_with_majority"
+    conditional.__doc__ = f"{invariant.__doc__} This needs a majority that is up."
     return conditional
 
 

@@ -21,7 +21,7 @@ from peerglass.course._search import Explore
 from peerglass.course.broadcast import BestEffort, Causal, Fifo, Reliable, Total
 from peerglass.course.lessons._figures import derived
 from peerglass.course.lessons._story import Caption, marked, rows, steps, tell
-from peerglass.protocol import Law
+from peerglass.protocol import Invariant
 
 
 def texts(peer: pg.SeenPeer, *names: str) -> list[str]:
@@ -92,7 +92,11 @@ def total_order(world: pg.World) -> None:
             assert x == y, f"{a} delivered {x} where {b} delivered {y}"
 
 
-ORDERS: dict[type, list[Law]] = {Fifo: [fifo_order], Causal: [causal_order], Total: [total_order]}
+ORDERS: dict[type, list[Invariant]] = {
+    Fifo: [fifo_order],
+    Causal: [causal_order],
+    Total: [total_order],
+}
 
 
 def group(protocol: type[BestEffort], peers: int, *asks: tuple[int, str, float]) -> pg.Scenario:

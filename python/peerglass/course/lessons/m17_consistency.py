@@ -149,9 +149,10 @@ def overwrites(protocol: type[Linearizable]) -> Hunt:
 
 def verdicts(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     """Each model implies the next, and this program tells them apart."""
-    laws, is_promised = [law.__name__.replace("_", "-") for law in scenario._laws], False
+    invariants = [it.__name__.replace("_", "-") for it in scenario._laws]
+    is_promised = False
     for level in LEVELS.values():
-        is_promised = is_promised or level in laws
+        is_promised = is_promised or level in invariants
         is_valid = history.check(run, "kv", level).valid
         yield expected(f"the history {PROPERTIES[level]}", is_valid, is_promised)
 

@@ -39,7 +39,9 @@ def test_a_simulation_evaluates_at_rest_laws_only_on_request() -> None:
     assert OLD.simulate(faults=lost).rested is None and OLD.start(faults=lost).finish()
     assert OLD.but(duration="1.001 s").simulate().rested is None
     assert OLD.check(1, kinds=["lost"]).broken
-    with pytest.raises(pg.LawBroken, match=r"^the invariant `arrived` is violated: .* at rest"):
+    with pytest.raises(
+        pg.InvariantViolated, match=r"^the invariant `arrived` is violated: .* at rest"
+    ):
         LAB.simulate(faults=lost)
 
 
@@ -48,7 +50,7 @@ def test_a_message_that_a_byzantine_peer_holds_back_is_in_flight() -> None:
     with pytest.warns(UserWarning, match="still in flight"):
         assert LAB.simulate(faults=[holds]).rested is False
     assert LAB.but(duration="12 s").simulate(faults=[holds]).rested
-    with pytest.raises(pg.LawBroken, match="p1 lacks it"):
+    with pytest.raises(pg.InvariantViolated, match="p1 lacks it"):
         LAB.but(model=PERMANENT).simulate(faults=[holds, pg.crash(0, at=2)])
 
 
@@ -126,7 +128,7 @@ def test_an_ask_cannot_end_before_it_has_reached_a_peer() -> None:
 def test_a_result_of_a_law_is_a_verdict_or_is_warned_of() -> None:
     lab = OLD.but(laws=lambda _: np.sum([1, 1]) <= 1)
     assert "it returned False" in str(lab.check(0).broken)
-    with pytest.raises(pg.LawBroken, match="it returned False"):
+    with pytest.raises(pg.InvariantViolated, match="it returned False"):
         lab.simulate()
     assert "two leaders" in str(lab.but(laws=lambda _: (False, "two leaders")).check(0).broken)
     assert not lab.but(laws=lambda _: (True, "two leaders")).check(0)
@@ -166,9 +168,9 @@ def test_built_in_laws_are_checked_on_request() -> None:
     lab = pg.Scenario.from_file(Path(__file__).parents[2] / "labs/byzantine-leader.toml")
     lab.simulate(capture="off")
     checked = lab.but(builtin_laws=True)
-    with pytest.raises(pg.LawBroken, match=r"log-matching|state-machine-safety"):
+    with pytest.raises(pg.InvariantViolated, match=r"log-matching|state-machine-safety"):
         checked.simulate(capture="off")
-    with pytest.raises(pg.LawBroken, match=r"log-matching|state-machine-safety"):
+    with pytest.raises(pg.InvariantViolated, match=r"log-matching|state-machine-safety"):
         checked.start().finish()
     with pytest.raises(pg.PeerglassError, match="builtin_laws=False"):
         pg.Experiment(checked, measures={})
@@ -191,7 +193,9 @@ BEATS = OLD.but(protocol=Beats, duration="20 s", progress_within="10 s")
 def test_one_property_of_progress_serves_simulation_and_hunt_under_heartbeats() -> None:
     assert BEATS.simulate().rested
     assert not BEATS.hunt(runs=20, max_faults=0)
-    with pytest.raises(pg.LawBroken, match=r"(?s)`arrived` is violated: .*`progress_within`"):
+    with pytest.raises(
+        pg.InvariantViolated, match=r"(?s)`arrived` is violated: .*`progress_within`"
+    ):
         BEATS.simulate(faults=[pg.loss(1.0)])
     assert "p1 lacks it" in BEATS.hunt(runs=200, kinds=["lost"]).broken
 
