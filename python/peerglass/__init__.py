@@ -19,7 +19,7 @@ import sys as _sys
 import typing as _typing
 
 from peerglass import _features, _guesses, _moved, _platform, history
-from peerglass._live.peers import LivePeer
+from peerglass._live_peers import LivePeer
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass._outcome import Call
 from peerglass._secrets import redact_errors as _redact_errors

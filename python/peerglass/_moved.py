@@ -14,7 +14,6 @@ MODULES = {
     "peerglass._case": "peerglass._search.case",
     "peerglass._counterexample": "peerglass._search.counterexample",
     "peerglass._graph": "peerglass._scenario.graph",
-    "peerglass._live_peers": "peerglass._live.peers",
     "peerglass._peer_wire": "peerglass._swarm.peer_wire",
     "peerglass._pipeline": "peerglass._swarm.pipeline",
     "peerglass._reserve": "peerglass._swarm.reserve",

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, TypeVar, ge
 
 from peerglass import _native, _platform
 from peerglass._interrupt import DeferredInterrupt
-from peerglass._live.peers import LivePeer, LiveWorld, View
+from peerglass._live_peers import LivePeer, LiveWorld, View
 from peerglass._native import PeerglassError
 from peerglass._records import gaps
 from peerglass._scenario import arguments

@@ -1,1 +1,1 @@
-"""The parts of a simulation in progress: its peers, and the live controls of `peerglass.live`."""
+"""The parts of `peerglass.live`: its controls, requests, picture, feed and server."""

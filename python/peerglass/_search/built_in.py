@@ -12,7 +12,7 @@ from itertools import zip_longest
 from typing import TYPE_CHECKING, Any
 
 from peerglass import _native
-from peerglass._live.peers import state_of
+from peerglass._live_peers import state_of
 from peerglass._native import Peer
 from peerglass._search import Request, simulated
 from peerglass._search.case import Case
