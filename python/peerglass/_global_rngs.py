@@ -16,6 +16,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple, Self, TypeVar
 
+from peerglass._outcome import Setup
 from peerglass._search import probes
 from peerglass._unused_seed import Position, position, seeders
 from peerglass._warn import warn
@@ -116,6 +117,11 @@ class GlobalRngs:
             self.seed(self._first_seed)
         for rng, state in zip(self._rngs, others, strict=False):
             rng.set_state(state)
+
+
+def for_run(setup: Setup | None, seed: int) -> GlobalRngs:
+    """Returns the RNGs of a simulation. A built-in protocol has no `setup`."""
+    return GlobalRngs(setup.classes if setup else (), seed)
 
 
 class SearchRngs(GlobalRngs):

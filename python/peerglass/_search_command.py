@@ -16,6 +16,7 @@ from typing import Any
 
 from peerglass import _platform
 from peerglass._native import PeerglassError
+from peerglass._scenario.resolved import resolve
 from peerglass._search.case import Case, is_case
 from peerglass._search.engines import example_of
 from peerglass._search.result import Verdict
@@ -64,7 +65,7 @@ def main(arguments: Sequence[str]) -> int:
 
 def _search(scenario: Scenario, method: str, given: dict[str, Any]) -> Found:
     if method == "recheck":
-        example = example_of(scenario, given["counterexample"])
+        example = example_of(resolve(scenario), given["counterexample"])
         if not isinstance(example, Case) and example.peers != scenario["peers"]:
             scenario = scenario.but(peers=example.peers)
     try:

@@ -18,6 +18,7 @@ from peerglass._guesses import explains_keywords
 from peerglass._native import PeerglassError
 from peerglass._records.measures import may_read_records
 from peerglass._scenario.iterables import in_order
+from peerglass._scenario.resolved import resolve
 from peerglass.pictures import Chart, escape
 from peerglass.progress import Progress, shown
 from peerglass.run import Run
@@ -68,7 +69,7 @@ class Experiment:
         for setting in _combinations(sweep or {}):
             for name, scenario in scenarios.items():
                 one = scenario.but(setting) if setting else scenario
-                if one._native_laws or one._has_builtin_laws:
+                if resolve(one).native_invariants or resolve(one).has_builtin_invariants:
                     raise PeerglassError(
                         f"an experiment cannot check the `invariants` of `{name}`, whose protocol "
                         "is built in: call simulate() for each seed, or pass "
@@ -110,9 +111,9 @@ class Experiment:
             return _native.Experiment.load(self._file, measures, self._runs)
         variants, runs, seed, confidence = self._made
         told = []
-        for (name, setting), scenario in zip(variants, self._scenarios, strict=True):
-            with scenario._naming_arguments():
-                inputs = scenario._for_engine()
+        for (name, setting), scenario in zip(variants, map(resolve, self._scenarios), strict=True):
+            with scenario.naming_arguments():
+                inputs = scenario.for_engine()
                 _native.check_scenario(*inputs)
             told.append((name, setting, *inputs))
         return _native.Experiment(self.title, told, measures, runs, seed, confidence)
@@ -199,7 +200,7 @@ class Experiment:
         for variant, seed in trials:
             scenario = self._scenarios[variant]
             # The error of a violated invariant has the run, whose records explain it.
-            has_invariants = scenario._laws or scenario._at_rest
+            has_invariants = resolve(scenario).all_invariants
             capture = ("full" if own else "summary") if has_invariants else needed
             run = scenario.simulate(seed, capture=capture, progress=False)
             measured = {name: _number(name, measure(run)) for name, measure in own.items()}

@@ -290,7 +290,7 @@ def serve(session: Session, *, open_browser: bool = True) -> None:
 
 
 def _is_open_ended(sim: Simulation) -> bool:
-    declared = sim._scenario._keys.get("open_ended")
+    declared = sim._resolved.keys.get("open_ended")
     # Version 0.1.3 had no key, and marked its sandboxes by their duration.
     return sim.duration >= ENDLESS if declared is None else bool(declared)
 
@@ -314,8 +314,8 @@ def _is_idle(sim: Simulation) -> bool:
     # The engine does not list the starts, faults and workloads that are still to come.
     is_scripted = (
         any(peer.state is None for peer in sim.peers)
-        or any(it["kind"] != "clock" for it in sim._scenario._keys.get("fault") or ())
-        or sim._scenario._has_workloads
+        or any(it["kind"] != "clock" for it in sim._resolved.keys.get("fault") or ())
+        or sim._resolved.has_workloads
     )
     return not (is_asked or is_scripted or sim.in_flight or sim.timers)
 

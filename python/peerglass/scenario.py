@@ -2,31 +2,29 @@
 
 from __future__ import annotations
 
-import contextlib
 import copy
 import sys
 import tomllib
 import warnings
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, Unpack
 
-from peerglass import _guesses, _native, _platform, _search, discovery, show, slips
-from peerglass._global_rngs import GlobalRngs
+from peerglass import _guesses, _native, _platform, _search, discovery, slips
+from peerglass._global_rngs import for_run
 from peerglass._native import Peer, PeerglassError
-from peerglass._outcome import Outcome, Setup
+from peerglass._outcome import Outcome
 from peerglass._records.on_demand import OnDemandRun
-from peerglass._scenario import arguments, key_errors
-from peerglass._scenario import classes as _classes
+from peerglass._scenario import arguments
 from peerglass._scenario import graph as _graph
-from peerglass._scenario.iterables import in_order, listed_within
+from peerglass._scenario.iterables import listed_within, several
+from peerglass._scenario.resolved import Resolved, resolve
 from peerglass._search import engines, simulated
 from peerglass._search.invariants import Traces, named
 from peerglass.faults import _warn_of_void_partitions, as_table
 from peerglass.found import Found
 from peerglass.interception import Action, Interceptor
-from peerglass.kademlia import Kademlia
 from peerglass.keys import Changes, Fault, Keys
 from peerglass.progress import Progress, shown
 from peerglass.protocol import Ask, Invariant, InvariantViolated, Protocol, World, survivors
@@ -49,7 +47,6 @@ PYTHON_KEYS = (
 """The keys that only a scenario about a `Protocol` class has, and no scenario file."""
 
 _UNTITLED = "a scenario"
-_DEFAULT_SEED = 1
 _NEEDS_A_CLASS = (
     "`asks` and `at_rest` need a user-defined Protocol: pass its class. A built-in protocol takes "
     "`workload`, or sim.ask(…) after start()"
@@ -107,16 +104,17 @@ class Scenario:
         self._keys: dict[str, Any] = {"title": title, **copy.deepcopy(captured)}
         self._has_own_peers = "peers" in keys
         self._use_graph(captured.get("graph"))
-        if faults := _several(faults, dict):
-            self._keys["fault"] = self._faults_with(faults)
-        self._asks = _several(asks, Ask)
+        self._asks = several(asks, Ask)
+        # Pickles and saved copies of the lessons use these names, `_laws` too.
         self._laws = _invariants(invariants) + _invariants(laws)
         self._at_rest = _invariants(at_rest)
         self._text: str | None = None
         self._file = Path("scenario.toml")
         self._is_from_file = False
+        if faults := several(faults, dict):
+            self._keys["fault"] = resolve(self).faults_with(faults)
         if self._protocol is not None:
-            if not self._has_workloads:
+            if not resolve(self).has_workloads:
                 self._keys.setdefault("join", {"within": "0 s"})
         elif self._asks or self._at_rest:
             raise PeerglassError(_NEEDS_A_CLASS)
@@ -125,37 +123,6 @@ class Scenario:
         self._graph = None if graph is None else _graph.Graph(graph)
         if self._graph is not None and not self._has_own_peers:
             self._keys["peers"] = self._graph.peers(self._keys.get("peers", 0))
-
-    @property
-    def _shares_files(self) -> bool:
-        return self._protocol is not None and issubclass(self._protocol, Kademlia)
-
-    @property
-    def _handles_own_commands(self) -> bool:
-        """Whether a class has another `on_command` than that of `Kademlia` or `Swarm`."""
-        classes = self._keys.get("classes")
-        others = classes.values() if isinstance(classes, Mapping) else ()
-        handlers = {getattr(it, "on_command", None) for it in (self._protocol, *others)}
-        return bool(handlers - {None, Kademlia.on_command, Swarm.on_command})
-
-    @property
-    def _runs_kademlia(self) -> bool:
-        is_built_in = self._protocol is None and self._keys.get("protocol") in (None, "files")
-        return is_built_in or self._shares_files
-
-    def _resumes(self, name: str) -> bool:
-        """Returns whether downloads of the content `name` go on after a restart."""
-        contents = _several(self._keys.get("content") or [], dict)
-        return any(it.get("resume") and it.get("name") == name for it in contents)
-
-    @property
-    def _has_workloads(self) -> bool:
-        """Whether its class joins and gets commands as a built-in protocol does, for comparison."""
-        return self._shares_files or discovery.is_discovery(self._protocol)
-
-    @property
-    def _is_hunted_by_simulation(self) -> bool:
-        return self._protocol is None or self._has_workloads
 
     @classmethod
     def from_file(cls, file: str | Path) -> Self:
@@ -247,18 +214,18 @@ class Scenario:
                 new._laws = _invariants(value)
             elif key in ("asks", "at_rest") and new._protocol is not None:
                 setattr(
-                    new, f"_{key}", _several(value, Ask) if key == "asks" else _invariants(value)
+                    new, f"_{key}", several(value, Ask) if key == "asks" else _invariants(value)
                 )
             elif key == "protocol" and isinstance(value, type):
                 slips.refuse(value)
                 new._protocol = value
                 new._keys.pop(key, None)
-            elif key == "protocol" and value != "python" and new._has_workloads:
+            elif key == "protocol" and value != "python" and resolve(new).has_workloads:
                 new._protocol = new._graph = None
                 new._keys = {name: it for name, it in new._keys.items() if name not in PYTHON_KEYS}
                 new._keys[key] = value
             elif key == "faults":
-                new._keys["fault"] = [*map(as_table, _several(value, dict))]
+                new._keys["fault"] = [*map(as_table, several(value, dict))]
             else:
                 value = _captured(key, value)
                 new._set(key.split("."), copy.deepcopy(value))
@@ -286,8 +253,9 @@ class Scenario:
         keys = {key: value for key, value in self._keys.items() if key != "builtin_laws"}
         arguments.refuse_instance(keys.get("protocol"))
         if self._protocol is not None:
-            unused = keys | {"workload": None} if self._has_workloads else keys
-            arguments.refuse_for_own_protocol(unused, self._laws + self._at_rest)
+            scenario = resolve(self)
+            unused = keys | {"workload": None} if scenario.has_workloads else keys
+            arguments.refuse_for_own_protocol(unused, scenario.all_invariants)
             arguments.refuse_other_asks(self._asks)
             asked = [
                 {"kind": "ask", "count": 1, "from": as_text(ask.at), "who": {"peers": [ask.peer]}}
@@ -296,12 +264,12 @@ class Scenario:
             last = max((nanoseconds(ask.at) for ask in self._asks), default=0)
             keys = {key: value for key, value in keys.items() if key not in PYTHON_KEYS}
             keys |= {"protocol": "python", "workload": asked}
-            if self._shares_files:
-                unheard = bool(asked) and not self._handles_own_commands
+            if scenario.shares_files:
+                unheard = bool(asked) and not scenario.handles_own_commands
                 arguments.refuse_for_file_sharing(self._protocol, self._keys, unheard=unheard)
-                arguments.refuse_ask_workloads(self._workloads)
+                arguments.refuse_ask_workloads(scenario.workloads)
                 # Asks come last, because the place of a workload seeds its RNG.
-                keys["workload"] = [*self._workloads, *asked] or None
+                keys["workload"] = [*scenario.workloads, *asked] or None
             elif discovery.is_discovery(self._protocol):
                 keys["workload"] = discovery.workload(self._protocol, self._keys, self._asks)
             else:
@@ -311,11 +279,6 @@ class Scenario:
         elif self._asks or any(keys.get(key) is not None for key in ("asks", "at_rest")):
             raise PeerglassError(_NEEDS_A_CLASS)
         return _native.scenario_to_toml(arguments.to_json(keys, Keys))
-
-    @property
-    def _workloads(self) -> list[Any]:
-        workloads = self._keys.get("workload") or []
-        return [*workloads] if isinstance(workloads, list | tuple) else [workloads]
 
     def simulate(
         self,
@@ -350,17 +313,17 @@ class Scenario:
         violation raises `InvariantViolated`. An unmet expectation (`expect`) issues a warning, and
         is in `Run.unmet`. With `simulate_at_rest`, a run that does not end at rest also warns.
         """
-        scenario = self._for_one_run(faults := _several(faults, dict))
-        if intercept is not None or self._native_laws:
-            with scenario._naming_arguments():
+        scenario = self._for_one_run(faults := several(faults, dict))
+        if intercept is not None or scenario.native_invariants:
+            with scenario.naming_arguments():
                 return Simulation(
-                    scenario,
+                    scenario.source,
                     seed,
-                    laws=self._native_laws,
+                    laws=scenario.native_invariants,
                     intercept=intercept,
                     folder=folder,
                     capture=capture,
-                    observe="operations" if self._native_laws else "off",
+                    observe="operations" if scenario.native_invariants else "off",
                     force=force,
                 )._simulate(progress)
         holder = None if folder else _platform.HeldFolder()
@@ -373,22 +336,23 @@ class Scenario:
                 return OnDemandRun(*unrecorded[0], capture)
             return Run(where, _holder=holder, _outcome=outcome)
 
-        with shown("simulating", progress) as tell, scenario._naming_arguments():
-            text, file, protocol = scenario._for_engine(seed)
+        with shown("simulating", progress) as tell, scenario.naming_arguments():
+            text, file, protocol = scenario.for_engine(seed)
             outcome = protocol.outcome if protocol else Outcome()
+            traces = Traces(scenario.all_invariants)
             try:
-                with self._traces().noted(), self._global_rngs(protocol, seed) as rngs:
+                with traces.noted(), for_run(protocol, scenario.seed(seed)) as rngs:
                     broken = _native.simulate(
                         text,
                         file,
                         where,
-                        again=_again or simulated.as_call(self._seed(seed), faults),
+                        again=_again or simulated.as_call(scenario.seed(seed), faults),
                         protocol=protocol,
                         seed=seed,
                         capture=capture,
                         force=force,
                         progress=partial(rngs.outside, tell),
-                        builtin_laws=self._has_builtin_laws,
+                        builtin_laws=scenario.has_builtin_invariants,
                         on_demand=None if folder or _eager else unrecorded.append,
                     )
             except KeyboardInterrupt as stopped:
@@ -404,7 +368,7 @@ class Scenario:
             error = InvariantViolated(broken)
             error.run = run
             raise error
-        if self._shares_files:
+        if scenario.shares_files:
             outcome.warn_of_missed_asks()
         return run
 
@@ -424,71 +388,31 @@ class Scenario:
         are as in `simulate`.
         """
         scenario = self._for_one_run(faults)
-        with scenario._naming_arguments():
+        with scenario.naming_arguments():
             return Simulation(
-                scenario,
+                scenario.source,
                 seed,
-                laws=self._native_laws,
+                laws=scenario.native_invariants,
                 intercept=intercept,
                 actions=actions,
                 folder=folder,
                 force=force,
             )
 
-    def _for_one_run(self, faults: Fault | Iterable[Fault]) -> Self:
+    def _for_one_run(self, faults: Fault | Iterable[Fault]) -> Resolved:
         """Returns the scenario with more faults, and checks the keys that a run cannot check."""
-        scenario = self
-        if faults := _several(faults, dict):
-            scenario = self.but(fault=self._faults_with(faults))
+        scenario = resolve(self).with_faults(several(faults, dict))
         # A file is also simulated as it is, without its variants.
         if not self._is_from_file:
             why = "one run has no variants; use pg.Experiment"
             arguments.warn_of_unused(self._keys, arguments.NOT_SIMULATED, why, stacklevel=4)
-            _warn_of_void_partitions(scenario._keys.get("fault") or (), self._keys.get("peers"))
+            _warn_of_void_partitions(scenario.keys.get("fault") or (), self._keys.get("peers"))
         if self._keys.get("expect"):
-            with scenario._naming_arguments():
-                text, file, setup = scenario._for_engine()
-                with self._global_rngs(setup, None):
+            with scenario.naming_arguments():
+                text, file, setup = scenario.for_engine()
+                with for_run(setup, scenario.seed(None)):
                     _native.check_expected(text, file, setup)
         return scenario
-
-    def _global_rngs(self, setup: Setup | None, seed: int | None) -> GlobalRngs:
-        return GlobalRngs(setup.classes if setup else (), self._seed(seed))
-
-    def _seed(self, given: int | None) -> int:
-        return next(it for it in (given, self._keys.get("seed"), _DEFAULT_SEED) if it is not None)
-
-    def _traces(self) -> Traces:
-        return Traces((*self._laws, *self._at_rest))
-
-    def _faults_with(self, more: Iterable[Any]) -> list[Any]:
-        return [*_several(self._keys.get("fault") or (), dict), *map(as_table, more)]
-
-    @contextlib.contextmanager
-    def _naming_arguments(self) -> Iterator[None]:
-        """Makes the engine's errors name arguments, unless the user wrote the text that it read."""
-        try:
-            yield
-        except PeerglassError as error:
-            if self._text is None and self._file.name in str(error):
-                text, first = self.to_toml(), len(self._workloads)
-                error.args = (key_errors.reworded(error, text, self._file, first_ask=first),)
-            raise
-
-    @property
-    def _has_builtin_laws(self) -> bool:
-        return bool(self._keys.get("builtin_laws"))
-
-    def _builtin_laws(self) -> dict[str, str]:
-        """Returns what each checked invariant of a built-in protocol states, by its name."""
-        if self._protocol is not None or not self._has_builtin_laws:
-            return {}
-        return dict(_native.builtin_laws(self.to_toml(), self._file))
-
-    @property
-    def _native_laws(self) -> tuple[Invariant, ...]:
-        """The invariants on a built-in protocol. Those on a class are checked by the engine."""
-        return self._laws if self._protocol is None else ()
 
     def check(
         self,
@@ -525,15 +449,15 @@ class Scenario:
         request = _search.Request(
             "check",
             _search.count("max_faults", max_faults, 0),
-            _search.kinds(_several(kinds, str), _search.FAULTS),
+            _search.kinds(several(kinds, str), _search.FAULTS),
             states=_search.count("states", states, 0, bits=64),
             events=None if events is None else _search.count("events", events, 1),
             goal=_search.goal(reach),
             reach=reach if isinstance(reach, str) else None,
-            seconds=_search.time_limit(seconds),
+            seconds=arguments.time_limit(seconds),
         )
         model = arguments.assumptions(fifo=fifo, permanent_crashes=permanent_crashes)
-        return Found(engines.run(self, request, model, progress))
+        return Found(engines.run(resolve(self), request, model, progress))
 
     def hunt(
         self,
@@ -557,16 +481,17 @@ class Scenario:
         from `seed` on. It also takes the kinds `freeze`, `slow`, `clock`, `throttle`, `disk` and
         `byzantine`.
         """
-        known = _search.FAULTS + (_search.SIMULATED_FAULTS if self._is_hunted_by_simulation else ())
+        scenario = resolve(self)
+        more = _search.SIMULATED_FAULTS if scenario.is_hunted_by_simulation else ()
         request = _search.Request(
             "hunt",
             _search.count("max_faults", max_faults, 0),
-            _search.kinds(_several(kinds, str), known),
+            _search.kinds(several(kinds, str), _search.FAULTS + more),
             seed=_search.count("seed", seed, 0, bits=64),
             runs=None if runs is None else _search.count("runs", runs, 1),
-            seconds=_search.time_limit(60 if seconds is None and runs is None else seconds),
+            seconds=arguments.time_limit(60 if seconds is None and runs is None else seconds),
         )
-        return Found(engines.run(self, request, {}, progress))
+        return Found(engines.run(scenario, request, {}, progress))
 
     def recheck(self, counterexample: Found | str | Path) -> Found:
         """Repeats a counterexample of any search, or a file from `Found.save`, in this scenario.
@@ -575,7 +500,7 @@ class Scenario:
         differently now, it also tries runs like the saved one. A counterexample that no longer fits
         is a gap, so the test fails.
         """
-        return Found(engines.recheck(self, counterexample, PYTHON_KEYS))
+        return Found(engines.recheck(resolve(self), counterexample, PYTHON_KEYS))
 
     @property
     def protocol(self) -> type[Protocol] | None:
@@ -589,60 +514,6 @@ class Scenario:
         commands = [copy.deepcopy(ask.command) for ask in self._asks]
         own = self._protocol, commands, survivors(self._protocol), list(self._laws)
         return self.to_toml(), self._file, own
-
-    def _for_engine(self, seed: int | None = None) -> tuple[str, Path, Setup | None]:
-        """Returns the engine's input for one run: the scenario's text, its file, and the protocol.
-
-        `seed` decides who is in a random group; the default is the scenario's own.
-        """
-        text = self.to_toml()
-        if sys.flags.optimize and (self._laws or self._at_rest):
-            warnings.warn(_search.WITHOUT_ASSERTS, stacklevel=3)
-        return text, self._file, self._protocol and self._setup(self._protocol, text, seed)
-
-    def _setup(self, protocol: type[Protocol], text: str, seed: int | None) -> Setup:
-        chosen, parameters = self._keys.get("classes") or {}, self._keys.get("parameters") or {}
-        _classes.refuse(chosen, parameters)
-        if (
-            self._keys.get("content")
-            and getattr(protocol, "on_command", None) is Kademlia.on_command
-        ):
-            raise PeerglassError(
-                f"`content` needs files, and {protocol.__name__} has none: use pg.Swarm, or a "
-                "subclass of it"
-            )
-        if self._shares_files:
-            table = self._keys.get("kademlia") or {}
-            parameters = {it: table[it] for it in ("k", "alpha") if table.get(it)} | {**parameters}
-        count = self._keys.get("peers")
-        if self._graph:
-            self._graph.warn_of_misreadings(has_own_peers=self._has_own_peers)
-        graph = self._graph and self._graph.numbered(count)
-        runs = _classes.configured([protocol, *chosen.values()], parameters)
-        kinds = {given: (made, survivors(given)) for given, made in runs.items()}
-        originals = [ask.command for ask in self._asks]
-        within = self._keys.get("progress_within")
-        within = None if within is None else _search.time_limit(within, "progress_within")
-        setup = Setup(
-            main=kinds[protocol],
-            others={},
-            # A handler may mutate a command, which must not affect other runs.
-            commands=[copy.deepcopy(command) for command in originals],
-            laws=list(self._laws),
-            at_rest=list(self._at_rest) if within or self._keys.get("simulate_at_rest") else [],
-            progress_within=within,
-            every_event=bool(self._keys.get("every_event")),
-            shows_attributes=show._shows_attributes,
-            shares_files=self._shares_files,
-            graph=None if graph is None else graph.neighbours(count),
-            latencies=[] if graph is None else graph.latencies(),
-            outcome=Outcome(originals),
-        )
-        peers = _classes.by_peer(
-            chosen, lambda group: _native.members_of(text, self._file, setup, group, seed)
-        )
-        others = {peer: kinds[given] for peer, given in peers.items() if given is not protocol}
-        return setup._replace(others=others)
 
     def __repr__(self) -> str:
         return f"<Scenario: {self.title}>"
@@ -670,9 +541,4 @@ def _captured(key: str, value: Any) -> Any:
 
 
 def _invariants(given: Any) -> tuple[Any, ...]:
-    return tuple(map(named, _several(given, Callable)))
-
-
-def _several(given: Any, one: Any) -> tuple[Any, ...]:
-    """Returns `given` as a tuple, wrapping a single instance of `one`."""
-    return (given,) if isinstance(given, one) else tuple(in_order(given))
+    return tuple(map(named, several(given, Callable)))

@@ -14,11 +14,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, TypeVar, get_args
 
 from peerglass import _native, _platform
+from peerglass._global_rngs import for_run
 from peerglass._interrupt import DeferredInterrupt
 from peerglass._live_peers import LivePeer, LiveWorld, View
 from peerglass._native import PeerglassError
 from peerglass._records import gaps
 from peerglass._scenario import arguments
+from peerglass._scenario.resolved import resolve
+from peerglass._search.invariants import Traces
 from peerglass._warn import warn
 from peerglass.discovery import is_discovery
 from peerglass.faults import Fault, as_table
@@ -80,7 +83,8 @@ class Simulation:
         actions = _checked(actions, intercept)
         holder = None if folder else _platform.HeldFolder()
         self._folder = Path(folder or (holder.name if holder else "."))
-        text, file, setup = scenario._for_engine(seed)
+        self._resolved = resolved = resolve(scenario)
+        text, file, setup = resolved.for_engine(seed)
         self._native = _native.Stepper(
             text,
             file,
@@ -90,13 +94,13 @@ class Simulation:
             capture=capture,
             observe=observe,
             force=force,
-            builtin_laws=scenario._has_builtin_laws,
+            builtin_laws=resolved.has_builtin_invariants,
         )
         self.intercept = intercept
         self._scenario, self._force, self._invariants = scenario, force, list(laws)
         self._outcome = setup.outcome if setup else None
-        self._rngs = scenario._global_rngs(setup, self.seed)
-        self._traces = scenario._traces()
+        self._rngs = for_run(setup, self.seed)
+        self._traces = Traces(resolved.all_invariants)
         self._view = View(self._native, self._outcome)
         self._peers: tuple[LivePeer, ...] = ()
         self._done: list[Action] = []
@@ -169,7 +173,7 @@ class Simulation:
         graph = self._native.topology()
         graph["graph"]["t_ns"] = str(self._native.now)
         if not graph["edges"] and sum(node["up"] for node in graph["nodes"]) > 1:
-            is_silent = self._outcome is not None and not self._scenario._shares_files
+            is_silent = self._outcome is not None and not self._resolved.shares_files
             why = gaps.no_contacts({}) if is_silent else "no peer has recorded a contact so far"
             warn(f"the topology has no links, because {why}")
         return Topology(graph)
@@ -255,7 +259,7 @@ class Simulation:
         run = self._close(is_complete=True)
         if self._outcome is not None:
             self._outcome.warn_of_unrest()
-            if self._scenario._shares_files:
+            if self._resolved.shares_files:
                 self._outcome.warn_of_missed_asks()
         return run
 
@@ -322,7 +326,7 @@ class Simulation:
         if is_discovery(self._scenario.protocol):
             raise PeerglassError("cannot ask a Discovery: its commands come from its `workload`")
         is_kind = isinstance(command, str) and command in get_args(_FileOperation) + _MEMBERSHIP
-        is_python = self._takes_commands or (self._scenario._handles_own_commands and not is_kind)
+        is_python = self._takes_commands or (self._resolved.handles_own_commands and not is_kind)
         if extra := sorted(keys.keys() - (() if is_python else ("content", "popularity"))):
             remedy = f"; {_CALLS}" if extra[0] in ("key", "value") else ""
             raise PeerglassError(f"cannot ask: `{extra[0]}` is no key of a single command{remedy}")
@@ -342,7 +346,7 @@ class Simulation:
 
     def add_peer(self) -> LivePeer:
         """Starts one more peer, which joins through some of those that are up."""
-        if self._scenario._keys.get("graph") is not None:
+        if self._resolved.keys.get("graph") is not None:
             raise PeerglassError("cannot add a peer: it would have no edge in `graph`")
         self._take("add_peer", None)
         return self.peers[-1]
@@ -381,7 +385,7 @@ class Simulation:
     @property
     def _takes_commands(self) -> bool:
         """Whether `ask` passes any Python value to a handler, and not the kind of a workload."""
-        return self._outcome is not None and not self._scenario._shares_files
+        return self._outcome is not None and not self._resolved.shares_files
 
     def _request(
         self, peer: LivePeer, call: str, key: object, value: bytes = b"", size: str | None = None
@@ -396,7 +400,7 @@ class Simulation:
             what += ", or one of sim.peers" if call == "lookup" else ""
             raise PeerglassError(f"cannot {call} {key!r}: pass {what}")
         number = peer.peer.number
-        if number in self._joins and peer.up and self._scenario._runs_kademlia:
+        if number in self._joins and peer.up and self._resolved.runs_kademlia:
             # A join that fails must not fail all later calls: the peer may find contacts after it.
             joining = peer.joining
             self._run_while(lambda: not joining.done, "change")
@@ -412,7 +416,7 @@ class Simulation:
             return None if found and found[0] else UNANSWERED.get(call)
 
         content = target.decode(errors="replace") if isinstance(target, bytes) else ""
-        resumes = call == "fetch" and self._scenario._resumes(content)
+        resumes = call == "fetch" and self._resolved.resumes(content)
         name, start = f"{call}({key!r})", begun(self._native, number)
         return Request(self, name, number, start, reply, resumes=resumes, doubt=doubt)
 
@@ -422,7 +426,7 @@ class Simulation:
         return self._replies[peer, tag]
 
     def _join_of(self, peer: int) -> Request[int]:
-        if peer not in self._joins or not self._scenario._runs_kademlia:
+        if peer not in self._joins or not self._resolved.runs_kademlia:
             raise PeerglassError(
                 f"p{peer} has no `joining`: use a peer from add_peer() that shares files"
             )

@@ -32,7 +32,7 @@ from typing import Any, Self, TypeVar
 from peerglass import _native, _search, net
 from peerglass._native import PeerglassError
 from peerglass._owner import _Owner
-from peerglass._scenario.arguments import renamed
+from peerglass._scenario.arguments import renamed, time_limit
 from peerglass._world.found import WorldFound, plan_of
 from peerglass._world.hunt import Choices, Search
 from peerglass._world.inputs import WorldWarning
@@ -332,12 +332,12 @@ class World:
         choices = Choices(
             _search.kinds(list(_names(kinds)), _search.FAULTS),
             _search.count("max_faults", max_faults, 0),
-            _search.time_limit(_seconds(max_outage), "max_outage"),
+            time_limit(_seconds(max_outage), "max_outage"),
             None if may_crash is None else list(_names(may_crash)),
         )
         rng = Random(_search.count("seed", seed, 0, bits=64))
         most = math.inf if runs is None else _search.count("runs", runs, 1)
-        limit = _search.time_limit(60 if seconds is None and runs is None else _seconds(seconds))
+        limit = time_limit(60 if seconds is None and runs is None else _seconds(seconds))
         with shown("searching", progress) as tell:
             search = Search(cls, test, rng, most, limit, tell)
             return search.hunt(_round_trips(transports), choices)

@@ -12,6 +12,7 @@ from pathlib import Path
 import peerglass as pg
 import pytest
 from peerglass import course
+from peerglass._scenario.resolved import Resolved
 from peerglass.course.__main__ import main
 from sizes import long_unless
 
@@ -76,13 +77,13 @@ def test_a_demonstration_holds_its_invariants_and_meets_its_figures(
     """It runs as an empty subclass, which every simulation behind a figure must use too."""
     original, simulated = module.scenario(name), list[type | None]()
     changes = {"protocol": type("Mine", (original.protocol,), {})} if original.protocol else {}
-    for_engine = pg.Scenario._for_engine
+    for_engine = Resolved.for_engine
 
-    def spy(scenario: pg.Scenario, seed: int | None = None) -> object:
+    def spy(scenario: Resolved, seed: int | None = None) -> object:
         simulated.append(scenario.protocol)
         return for_engine(scenario, seed)
 
-    monkeypatch.setattr(pg.Scenario, "_for_engine", spy)
+    monkeypatch.setattr(Resolved, "for_engine", spy)
     with warnings.catch_warnings():
         warnings.filterwarnings("error", "cannot measure")
         report = module.run(name, **changes)
@@ -129,4 +130,4 @@ def test_a_python_protocol_starts_on_sockets_and_takes_its_first_ask(module: cou
         with pytest.raises(pg.PeerglassError, match="built-in protocol"):
             asyncio.run(start(()))
     elif scenario["peers"] <= 7:
-        asyncio.run(start(scenario._asks[:1]))
+        asyncio.run(start(scenario.asks[:1]))

@@ -10,6 +10,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from peerglass import _search_command
+from peerglass._scenario.resolved import resolve
 from peerglass._search.case import Case, origin
 from peerglass.assignment import _safety, safety
 from test_discovery import BASE, Flooding
@@ -95,7 +96,7 @@ def test_a_case_that_no_longer_fits_does_not_pass(tmp_path: Path) -> None:
 
 def test_a_case_keeps_the_parameters_that_shrinking_has_removed() -> None:
     lab = LABS["files"].but(kademlia={"k": 3})
-    case = Case(LABS["files"].but(seed=1).to_toml(), None, origin(lab))
+    case = Case(LABS["files"].but(seed=1).to_toml(), None, origin(resolve(lab)))
     assert "kademlia" not in case.applied_to(lab, ())[0].to_toml()
     assert case.applied_to(lab.but(kademlia={"k": 4}), ())[0]["kademlia.k"] == 4
     assert "may need the default" in case._replace(origin=None).applied_to(lab, ())[1][0]

@@ -39,7 +39,7 @@ def offered(sim: Simulation, peer: int | None) -> Json:
     flying = [it for it in reversed(sim.in_flight) if it.due is not None and it.due > soon]
     packets = {it.record: it for it in flying if it.record is not None}
     # Faults and workloads cannot name the Sybils that a fault adds.
-    peers = sim._scenario._keys.get("peers", len(sim.peers))
+    peers = sim._resolved.keys.get("peers", len(sim.peers))
     offer = {
         "heal": sim.is_partitioned,
         "messages": [[record, _message_label(packets[record])] for record in sorted(packets)],
@@ -52,7 +52,7 @@ def offered(sim: Simulation, peer: int | None) -> Json:
     # A protocol ignores a timer that a later one has replaced, so the latest comes first.
     timers = [it for it in sim.timers if it.peer == peer and it.due > soon]
     timers.sort(key=_timer_id, reverse=True)
-    is_final = sim._scenario._keys.get("model", {}).get("permanent_crashes")
+    is_final = sim._resolved.keys.get("model", {}).get("permanent_crashes")
     is_up = sim.peers[peer].up
     return offer | {
         "crash": is_up,
@@ -105,7 +105,7 @@ def known_peer(sim: Simulation, peer: object) -> int:
 
 def _on_peer(sim: Simulation, kind: str, peer: int) -> Control:
     fault, python = getattr(faults, kind)(peer), f"pg.{kind}({peer})"
-    if any(it["kind"] == "crash" for it in sim._scenario._keys.get("fault") or ()):
+    if any(it["kind"] == "crash" for it in sim._resolved.keys.get("fault") or ()):
         # A crash at an exact time is refused if the scenario crashes the same peer later. Crashes
         # within an interval may overlap.
         fault, python = fault | {"within": "1 ns"}, python + ' | {"within": "1 ns"}'

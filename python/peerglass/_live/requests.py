@@ -30,7 +30,7 @@ class Control(NamedTuple):
 
 def listed(sim: Simulation, peer: int) -> dict[str, Control]:
     """Returns the scenario's own commands that `peer` can take, by their labels."""
-    scenario, requests = sim._scenario, {}
+    scenario, requests = sim._resolved, {}
     if not sim.peers[peer].up or is_discovery(scenario.protocol):
         return requests
 
@@ -41,7 +41,7 @@ def listed(sim: Simulation, peer: int) -> dict[str, Control]:
         if not _writes(command):
             label = _label(command)
             add(label, f"sim.ask({peer}, scenario.asks[{index}].command)  # {label}", command)
-    for workload in scenario._keys.get("workload") or ():
+    for workload in scenario.keys.get("workload") or ():
         if (kind := workload["kind"]) != "publish":
             keys = {key: workload[key] for key in ("content", "popularity") if key in workload}
             keywords = "".join(f", {key}={value!r}" for key, value in keys.items())
@@ -54,7 +54,7 @@ def forms(sim: Simulation, peer: int) -> list[str]:
     """Returns an example of each form of request that can be typed for `peer`."""
     if not sim.peers[peer].up:
         return []
-    if sim._scenario._runs_kademlia:
+    if sim._resolved.runs_kademlia:
         return [*_KADEMLIA.values()]
     if not sim._takes_commands:
         return [*listed(sim, peer)]
@@ -71,7 +71,7 @@ def typed(sim: Simulation, peer: int, text: str) -> Control:
     if not (known := forms(sim, peer)):
         raise PeerglassError(f"p{peer} takes no requests now: choose another peer or moment")
     try:
-        if sim._scenario._runs_kademlia:
+        if sim._resolved.runs_kademlia:
             return _kademlia_call(sim, peer, _parse(text))
         command = _command(sim, peer, text)
     except ValueError:

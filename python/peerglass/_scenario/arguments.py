@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import inspect
 import json
+import math
 import operator
 import warnings
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeVar
 
+from peerglass import units
 from peerglass._native import PeerglassError
 from peerglass._scenario.file_form import in_file_form
 
@@ -133,3 +135,11 @@ def to_json(keys: Mapping[str, Any], table: Any = None) -> str:
     `table` is their type in `peerglass.keys`, without which durations must be text.
     """
     return json.dumps(in_file_form(keys, table))
+
+
+def time_limit(seconds: units.Duration | None, name: str = "seconds") -> float:
+    """Returns an argument that must be a time above 0 as a number."""
+    limit = math.inf if seconds is None else units.seconds(seconds)
+    if limit <= 0:
+        raise PeerglassError(f"`{name}` is {seconds!r}: pass a time above 0")
+    return limit

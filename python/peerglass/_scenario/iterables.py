@@ -40,3 +40,8 @@ def listed_within(value: Any) -> Any:
             for key, inner in value.items()
         }
     return type(value)(map(listed_within, value)) if type(value) in (list, tuple) else value
+
+
+def several(given: Any, one: Any) -> tuple[Any, ...]:
+    """Returns `given` as a tuple, wrapping a single instance of `one`."""
+    return (given,) if isinstance(given, one) else tuple(in_order(given))

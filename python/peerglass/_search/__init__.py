@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from time import monotonic
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from peerglass import _native, units
+from peerglass import _native
 from peerglass._interrupt import StickyInterrupt
 from peerglass._native import PeerglassError
 from peerglass._scenario import arguments
@@ -26,11 +26,6 @@ FAULTS, SIMULATED_FAULTS = map(tuple, _native.fault_kinds())
 CHECKED_FAULTS = ("lost", "copied", "crash", "early")
 HUNTED_FAULTS = (*CHECKED_FAULTS, "partition")
 """The kinds that `check` and the hunts inject by default."""
-
-WITHOUT_ASSERTS = (
-    "-O or PYTHONOPTIMIZE removes `assert`, so invariants may be unable to fail: run Python "
-    "without it"
-)
 
 
 @dataclass
@@ -118,14 +113,6 @@ def count(name: str, value: Any, least: int, bits: int = 32) -> int:
     if not least <= number < 2**bits:
         raise PeerglassError(f"`{name}` is {value!r}: pass a whole number from {least}")
     return number
-
-
-def time_limit(seconds: units.Duration | None, name: str = "seconds") -> float:
-    """Returns an argument that must be a time above 0 as a number."""
-    limit = math.inf if seconds is None else units.seconds(seconds)
-    if limit <= 0:
-        raise PeerglassError(f"`{name}` is {seconds!r}: pass a time above 0")
-    return limit
 
 
 def goal(reach: str | Callable[[World], object] | None) -> Callable[[World], object] | None:

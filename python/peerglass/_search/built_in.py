@@ -9,20 +9,18 @@ import tomllib
 import warnings
 from collections.abc import Callable, Sequence
 from itertools import zip_longest
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from peerglass import _native
 from peerglass._live_peers import state_of
 from peerglass._native import Peer
+from peerglass._scenario.resolved import Resolved, resolve
 from peerglass._search import Request, simulated
 from peerglass._search.case import Case
 from peerglass._search.counterexample import misfit
 from peerglass._search.invariants import Watch, name_of, resetting
 from peerglass._search.result import Result, summary
 from peerglass.protocol import Event, SeenPeer, World
-
-if TYPE_CHECKING:
-    from peerglass.scenario import Scenario
 
 Entries = list[tuple[str, dict[str, Any]]]
 """State records or events, each with its name and fields."""
@@ -68,16 +66,16 @@ def _seen(number: int, is_up: bool, fields: Entries, events: Entries) -> SeenPee
     return SeenPeer(Peer(number), state, is_up, [Event(*it) for it in events])
 
 
-def search(scenario: Scenario, request: Request) -> Result:
+def search(scenario: Resolved, request: Request) -> Result:
     """Model-checks a built-in protocol, or hunts one that has no Python invariants."""
     watch = Watch([goal := None if request.reach else request.goal])
-    judge, file = _Judge(watch.observing(scenario._laws), goal), scenario._file
+    judge, file = _Judge(watch.observing(scenario.invariants), goal), scenario.file
     text, reach = scenario.to_toml(), request.reach
     answer = _native.search_built_in(text, file, request, reach, judge.if_needed)
     result = _result(scenario, request, answer | ({"invariants": []} if reach else {}), judge)
     has_changed = any(it.have_changed() for it in watch.watched)
     if has_changed and result.finding and result.finding.says in judge.findings:
-        fresh, undo = _Judge(scenario._laws, goal), watch.isolate()
+        fresh, undo = _Judge(scenario.invariants, goal), watch.isolate()
         _native.follow_order(answer["case"], file, fresh)
         undo()
         if not fresh.findings:
@@ -88,33 +86,33 @@ def search(scenario: Scenario, request: Request) -> Result:
     return result
 
 
-def _result(scenario: Scenario, request: Request, answer: dict[str, Any], judge: _Judge) -> Result:
+def _result(scenario: Resolved, request: Request, answer: dict[str, Any], judge: _Judge) -> Result:
     result = Result.of(request, answer | {"is_simulated": request.method == "hunt"})
     result.add_gaps(sorted(judge.gaps), undecided=True)
     if finding := result.finding:
-        text, file, tables = answer["case"], scenario._file, tomllib.loads(answer["case"])
+        text, file, tables = answer["case"], scenario.file, tomllib.loads(answer["case"])
         order = tables.get("order", [])
         finding.path = order or [*tables.get("fault", ()), *tables.get("crash", ())]
         lines = [f"{at:4}  {it.get('says', it['what'])}" for at, it in enumerate(order, 1)]
         lines = answer["report"].splitlines()[-len(lines) :] if "report" in answer else lines
         finding.lines = lines or simulated.fault_lines(finding.path)
         finding.example = Case(text, file, None)
-        finding.run = lambda: simulated.recorded(scenario.from_text(text, file))
+        finding.run = lambda: simulated.recorded(resolve(scenario.source.from_text(text, file)))
         if isinstance(kind := judge.findings.get(finding.says, finding.reached), Exception):
             finding.raised = kind
         finding.reached = kind is True
     return result
 
 
-def recheck(case: Scenario, request: Request, is_unchanged: bool) -> Result:
+def recheck(case: Resolved, request: Request, is_unchanged: bool) -> Result:
     """Runs an `[[order]]`. If the protocol's table `is_unchanged`, it must go as described."""
-    judge, text = _Judge(case._laws), case.to_toml()
-    with resetting(case._laws) as reset:
+    judge, text = _Judge(case.invariants), case.to_toml()
+    with resetting(case.invariants) as reset:
         reset()
-        answer = _native.follow_order(text, case._file, judge.if_needed)
+        answer = _native.follow_order(text, case.file, judge.if_needed)
     answer.update(("says", says) for says in judge.findings)
     result = _result(case, request, answer | {"case": text}, judge)
-    result.bounds, result.runs = f"the {len(case['order'])} events of the counterexample", 1
+    result.bounds, result.runs = f"the {len(case.keys['order'])} events of the counterexample", 1
     why, described = answer.get("replay_error"), answer["described"]
     if not why and not result.finding and (number := _divergence(case, described, is_unchanged)):
         why = f"event {number} does not replay as it is described"
@@ -122,9 +120,9 @@ def recheck(case: Scenario, request: Request, is_unchanged: bool) -> Result:
     return result
 
 
-def _divergence(case: Scenario, described: Described, is_unchanged: bool) -> int | None:
+def _divergence(case: Resolved, described: Described, is_unchanged: bool) -> int | None:
     """Returns the number of an event whose replay differs from its description."""
-    events = case["order"]
+    events = case.keys["order"]
     for number, (has_diverged, _) in enumerate(described, 1):
         if has_diverged:
             return number
@@ -137,8 +135,10 @@ def _divergence(case: Scenario, described: Described, is_unchanged: bool) -> int
         for message in messages
     ]
     with warnings.catch_warnings(action="ignore", category=UserWarning):
-        run = case.but(invariants=[], builtin_laws=False).simulate(progress=False)
+        run = case.but(invariants=[], builtin_laws=False).source.simulate(progress=False)
         rows = list(run.rows("kind == sent"))
-    sent = [(it["peer"], it["name"], it["other"]) for it in rows if it["other"] < case["peers"]]
+    sent = [
+        (it["peer"], it["name"], it["other"]) for it in rows if it["other"] < case.keys["peers"]
+    ]
     pairs = zip_longest(saved, sent, fillvalue=(len(events), None))
     return next((number for (number, expected), found in pairs if expected != found), None)

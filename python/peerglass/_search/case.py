@@ -10,18 +10,16 @@ import json
 import re
 import tomllib
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from peerglass import _native
 from peerglass._drawing import saving
 from peerglass._native import PeerglassError
 from peerglass._scenario.protocol_keys import ProtocolTables
+from peerglass._scenario.resolved import Resolved
 from peerglass._search.counterexample import lacks_invariant, misfit
 from peerglass._search.invariants import name_of
 from peerglass._search.story import shown
-
-if TYPE_CHECKING:
-    from peerglass.scenario import Scenario
 
 _MARK, _VERSION = "# peerglass-case ", 1
 _TABLES = frozenset(ProtocolTables.__annotations__)
@@ -38,13 +36,13 @@ class Origin(NamedTuple):
     """The protocol's table, by its name. Shrinking may have removed it from the case."""
 
 
-def origin(scenario: Scenario) -> Origin:
+def origin(scenario: Resolved) -> Origin:
     keys = tomllib.loads(scenario.to_toml())
     protocol = keys.get("protocol", "files")
     if scenario.protocol:
-        protocol = "Kademlia" if scenario._shares_files else "Discovery"
-    names = [*map(name_of, (*scenario._laws, *scenario._at_rest))]
-    return Origin(protocol, names, [shown(tuple(it)) for it in scenario._asks], _tables(keys))
+        protocol = "Kademlia" if scenario.shares_files else "Discovery"
+    names = [*map(name_of, scenario.all_invariants)]
+    return Origin(protocol, names, [shown(tuple(it)) for it in scenario.asks], _tables(keys))
 
 
 def _tables(keys: dict[str, Any]) -> dict[str, Any]:
@@ -62,11 +60,11 @@ class Case(NamedTuple):
         head = {"version": _VERSION} | (self.origin._asdict() if self.origin else {})
         return saving.write(file, f"{_MARK}{json.dumps(head)}\n{text}")
 
-    def has_tables_of(self, scenario: Scenario) -> bool:
+    def has_tables_of(self, scenario: Resolved) -> bool:
         """Returns whether the protocol's table, such as `raft`, is the same in `scenario`."""
-        return _tables(tomllib.loads(self.text)) == _tables(scenario._keys)
+        return _tables(tomllib.loads(self.text)) == _tables(scenario.keys)
 
-    def applied_to(self, scenario: Scenario, own: tuple[str, ...]) -> tuple[Scenario, list[str]]:
+    def applied_to(self, scenario: Resolved, own: tuple[str, ...]) -> tuple[Resolved, list[str]]:
         """Returns the case with the code, parameters and `own` keys of `scenario`, and its gaps."""
         keys, now = tomllib.loads(self.text), origin(scenario)
         before = self.origin or Origin(keys.get("protocol", "files"), [], [], _tables(keys))
@@ -77,9 +75,8 @@ class Case(NamedTuple):
             )
         if now.parameters != before.parameters:
             keys = {key: it for key, it in keys.items() if key not in _TABLES} | now.parameters
-        case, kept = scenario.but(), (*own, "builtin_laws")
-        case._keys = keys | {key: it for key, it in case._keys.items() if key in kept}
-        case._file = self.file or scenario._file
+        kept = {key: it for key, it in scenario.keys.items() if key in (*own, "builtin_laws")}
+        case = scenario.with_keys(keys | kept, self.file)
         gone = [name for name in before.invariants if name not in now.invariants]
         reasons = [lacks_invariant(name, "invariants") for name in gone]
         if now.asks != before.asks:
@@ -89,7 +86,7 @@ class Case(NamedTuple):
         return case, [*map(misfit, reasons)]
 
 
-def as_text(case: Scenario) -> str:
+def as_text(case: Resolved) -> str:
     """Returns the scenario file of a case. It cannot name a class, nor hold its asks."""
     if case.protocol is None:
         return case.to_toml()

@@ -6,21 +6,19 @@ import json
 from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from peerglass import _native, _platform, units
 from peerglass._global_rngs import SearchRngs
 from peerglass._outcome import Setup
 from peerglass._scenario import arguments
+from peerglass._scenario.resolved import Resolved
 from peerglass._search import Request, counterexample, probes, workloads
 from peerglass._search.invariants import Watch
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass._search.story import in_lines
 from peerglass.found import OF_HANDLER, duration_in_words
 from peerglass.run import Run
-
-if TYPE_CHECKING:
-    from peerglass.scenario import Scenario
 
 _LONG_RUN_EVENTS, _GRADED_RUN_EVENTS = 200_000, 5_000
 """The most events of a run of the whole duration. A grader calls handlers in another process."""
@@ -37,7 +35,7 @@ Keys = Mapping[str, Any]
 
 
 def search(
-    scenario: Scenario, request: Request, protocol: Setup, keys: Keys, model: Keys
+    scenario: Resolved, request: Request, protocol: Setup, keys: Keys, model: Keys
 ) -> Result:
     commands, watch = workloads.plan(scenario, request, protocol.commands), Watch([request.goal])
     _complete(request, scenario, protocol, keys)
@@ -61,11 +59,11 @@ def search(
     return result
 
 
-def _complete(request: Request, scenario: Scenario, protocol: Setup, keys: Keys) -> None:
+def _complete(request: Request, scenario: Resolved, protocol: Setup, keys: Keys) -> None:
     """Adds to `request` what follows from a scenario with these `keys`, and warns of the rest."""
     name, network = request.method, keys.get("network", {})
     why = f"`{name}` chooses its own faults and measures nothing; `simulate` uses this key"
-    given, unused = dict(scenario._keys), [*arguments.NOT_CHECKED]
+    given, unused = dict(scenario.keys), [*arguments.NOT_CHECKED]
     if "bandwidth" in network:  # It decides which messages travel on streams.
         others = {f"network.{key}": True for key in network if key != "bandwidth"}
         given, unused = given | {"network": None} | others, [*unused, *others]
@@ -73,7 +71,7 @@ def _complete(request: Request, scenario: Scenario, protocol: Setup, keys: Keys)
     request.is_max_min = network.get("bandwidth") == "max-min"
     duration = min(units.nanoseconds(keys["duration"]), 2**63)
     is_graded = bool(probes.stand_ins(protocol.classes))
-    is_cut_early = is_graded and "duration" not in scenario._keys
+    is_cut_early = is_graded and "duration" not in scenario.keys
     request.duration = duration, _GRADED_RUN_EVENTS if is_cut_early else _LONG_RUN_EVENTS
     request.ask_times = [(units.nanoseconds(it.at), it.peer) for _, it in request.asks]
     # States that cannot be copied never compare equal, so only `events` would end a model check.
@@ -83,7 +81,7 @@ def _complete(request: Request, scenario: Scenario, protocol: Setup, keys: Keys)
     request.replays = can_replay and (has_slots or request.replays)
 
 
-def _confirmed(scenario: Scenario, request: Request, protocol: Setup, watch: Watch) -> Result:
+def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Watch) -> Result:
     """Searches, and starts over with fewer shortcuts while fresh peers contradict the result."""
     request, is_check = replace(request, isolate=watch.isolate), request.method == "check"
     gaps, runs, shared = list[str](), 0, probes.shared_state(protocol.classes)
@@ -117,10 +115,10 @@ def _confirmed(scenario: Scenario, request: Request, protocol: Setup, watch: Wat
     return result
 
 
-def _attempt(scenario: Scenario, request: Request, protocol: Setup, gaps: list[str]) -> Result:
+def _attempt(scenario: Resolved, request: Request, protocol: Setup, gaps: list[str]) -> Result:
     """Searches once. What its probes add to `gaps` also holds for later attempts."""
     asks = [(ask.peer, index) for index, ask in request.asks]
-    holder, peers = _platform.HeldFolder(), scenario["peers"]
+    holder, peers = _platform.HeldFolder(), scenario.keys["peers"]
     with probes.system_inputs(protocol.classes) as inputs, SearchRngs(protocol.classes) as rngs:
         searching = replace(request, rngs=rngs)
         answer = _native.search(protocol, peers, asks, searching, Path(holder.name))

@@ -17,18 +17,16 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from peerglass import _native
+from peerglass._scenario.resolved import Resolved
 from peerglass._search import Request
 from peerglass._search.case import Case, as_text
 from peerglass._search.invariants import resetting
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass.protocol import InvariantViolated
 from peerglass.run import Run
-
-if TYPE_CHECKING:
-    from peerglass.scenario import Scenario
 
 Table = Any
 """A fault as a table of a scenario file."""
@@ -50,31 +48,31 @@ _LOG = logging.getLogger("peerglass.hunt")
 _SAMPLED = "a violation of a Python invariant lasts until the next of its 21 evaluations"
 
 
-def hunt(scenario: Scenario, request: Request) -> Result:
+def hunt(scenario: Resolved, request: Request) -> Result:
     """Simulates random faults. The first run has only the scenario's own faults."""
     keys = _implied_keys(scenario)
     but = "".join(f"but({key}=True)." for key in keys)
     scenario, seed = scenario.but(keys), request.seed or 0
-    with resetting((*scenario._laws, *scenario._at_rest)) as reset:
+    with resetting(scenario.all_invariants) as reset:
         runs = _Runs(scenario, request, reset, lambda *run: but + as_call(*run))
         # Only this run warns, because the others would warn of faults that the user has not chosen.
         runs.fails(seed, [])
         with warnings.catch_warnings(action="ignore", category=UserWarning):
             if not runs.failure:
-                _native.hunt_by_simulation(*scenario._for_engine(seed), request, runs.fails)
+                _native.hunt_by_simulation(*scenario.for_engine(seed), request, runs.fails)
             result = runs.result()
     result.again = runs.failure and f"{but}simulate({runs.failure.seed}, faults=found.path)"
     return result
 
 
-def recheck(case: Scenario, request: Request) -> Result:
+def recheck(case: Resolved, request: Request) -> Result:
     """Simulates `case`, and then its faults under further seeds."""
-    faults, case = case._keys.get("fault", []), case.but(_implied_keys(case), faults=())
+    faults, case = case.keys.get("fault", []), case.but(_implied_keys(case), faults=())
     quietly = warnings.catch_warnings(action="ignore", category=UserWarning)
-    with resetting((*case._laws, *case._at_rest)) as reset, quietly:
+    with resetting(case.all_invariants) as reset, quietly:
         runs = _Runs(case, request, reset, lambda *run: "`recheck`")
         while runs.count < _RECHECKED_SEEDS and not runs.failure:
-            runs.fails((case["seed"] + runs.count) % 2**64, faults)
+            runs.fails((case.keys["seed"] + runs.count) % 2**64, faults)
         result = runs.result()
     others = f", and {runs.count - 1} with other seeds" if runs.count > 1 else ""
     result.bounds = f"the run of the counterexample{others}"
@@ -86,12 +84,12 @@ def as_call(seed: int, faults: Sequence[Table]) -> str:
     return f"simulate(seed={seed}, faults={[*faults]})" if faults else f"simulate(seed={seed})"
 
 
-def _implied_keys(scenario: Scenario) -> dict[str, bool]:
+def _implied_keys(scenario: Resolved) -> dict[str, bool]:
     """Returns the keys for what the other searches check without being told."""
-    keys = {"simulate_at_rest": True} if scenario._at_rest else {}
+    keys = {"simulate_at_rest": True} if scenario.at_rest else {}
     if scenario.protocol is None:
         keys["builtin_laws"] = True
-    elif scenario._laws and "every_event" not in scenario._keys:
+    elif scenario.invariants and "every_event" not in scenario.keys:
         keys["every_event"] = True
     return keys
 
@@ -101,12 +99,12 @@ def fault_lines(faults: Sequence[Table]) -> list[str]:
     return [f"     fault    {json.dumps(it)}" for it in faults]
 
 
-def recorded(case: Scenario) -> Run:
+def recorded(case: Resolved) -> Run:
     """Returns the records of a case, up to its violation."""
-    with resetting((*case._laws, *case._at_rest)) as reset:
+    with resetting(case.all_invariants) as reset:
         reset()
         try:
-            return case.but(_implied_keys(case)).simulate(progress=False)
+            return case.but(_implied_keys(case)).source.simulate(progress=False)
         except InvariantViolated as broken:
             return broken.run
 
@@ -126,7 +124,7 @@ class _Stop(Exception):
 class _Runs:
     """The runs of one search. `_again` gives the call that repeats one."""
 
-    _scenario: Scenario
+    _scenario: Resolved
     _request: Request
     _reset: Callable[[], None]
     _again: Callable[[int, list[Table]], str]
@@ -153,23 +151,23 @@ class _Runs:
     def result(self) -> Result:
         scenario, found, difference = self._scenario, self.failure, self._difference()
         result = Result(self._request, runs=self.count, is_simulated=True)
-        result.invariants = [*scenario._builtin_laws()]
+        result.invariants = [*scenario.builtin_invariants()]
         ended = self.count - (self._overdue is not None)
-        result.rested = bool(scenario._at_rest) and len(self._undecided) < ended
-        if scenario.protocol and scenario._laws and not scenario._keys.get("every_event"):
+        result.rested = bool(scenario.at_rest) and len(self._undecided) < ended
+        if scenario.protocol and scenario.invariants and not scenario.keys.get("every_event"):
             result.assumed = f"{_native.assumptions(self._request)}; {_SAMPLED}"
         if not (found and found.error) or difference:
             result.add_gaps([UNREPEATABLE.format(difference)] if difference else [], undecided=True)
             result.add_gaps(self._gaps())
             return result
-        case = scenario._for_one_run(found.faults).but(seed=found.seed)
+        case = scenario.with_faults(found.faults).but(seed=found.seed)
         is_violation = isinstance(found.error, InvariantViolated)
         result.finding = Finding(
             str(found.error) if is_violation else summary(found.error),
             raised=None if is_violation else found.error,
             path=found.faults,
             lines=[f"     seed     {found.seed}", *fault_lines(found.faults)],
-            example=Case(as_text(case), None if case.protocol else case._file, None),
+            example=Case(as_text(case), None if case.protocol else case.file, None),
             run=lambda: recorded(case),
         )
         return result
@@ -203,7 +201,7 @@ class _Runs:
         progress = partial(self._on_progress, seed, monotonic(), seconds)
         again = self._again(seed, faults)
         try:
-            run = self._scenario.simulate(
+            run = self._scenario.source.simulate(
                 seed, faults=faults, capture="off", progress=progress, _again=again
             )
         except _Stop as stop:
@@ -232,8 +230,8 @@ class _Runs:
             raise _Stop from error
 
 
-def _remedy_for_slow_runs(scenario: Scenario) -> str:
-    if not (scenario.protocol and scenario._laws and scenario._keys.get("every_event")):
+def _remedy_for_slow_runs(scenario: Resolved) -> str:
+    if not (scenario.protocol and scenario.invariants and scenario.keys.get("every_event")):
         return "for more runs, use fewer peers or a shorter `duration`"
     return (
         "each event copies all states for the invariants, also those of the peers that a "

@@ -7,30 +7,28 @@ model checker learns them from a run without faults, in which the peers only not
 from __future__ import annotations
 
 import warnings
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from peerglass import units
 from peerglass._native import Context, PeerglassError
 from peerglass._scenario import arguments
+from peerglass._scenario.resolved import Resolved
 from peerglass._search import Request
 from peerglass.discovery import Discovery
 from peerglass.kademlia import Kademlia
 from peerglass.protocol import Ask
 
-if TYPE_CHECKING:
-    from peerglass.scenario import Scenario
-
 _JOIN = 0
 """The `cx.ask` of a join."""
 
 
-def plan(scenario: Scenario, request: Request, commands: list[Any]) -> list[Any]:
+def plan(scenario: Resolved, request: Request, commands: list[Any]) -> list[Any]:
     """Schedules the asks in `request`. Returns their `commands`, followed by any joins."""
-    if not scenario._has_workloads:
-        request.asks = sorted(enumerate(scenario._asks), key=lambda it: units.nanoseconds(it[1].at))
+    if not scenario.has_workloads:
+        request.asks = sorted(enumerate(scenario.asks), key=lambda it: units.nanoseconds(it[1].at))
         return commands
     keys, issued = _observed(scenario)
-    if missing := set(range(scenario["peers"])) - keys.keys():
+    if missing := set(range(scenario.keys["peers"])) - keys.keys():
         raise PeerglassError(
             f"p{min(missing)} does not join within the scenario's `duration`: raise that, or "
             "shorten `join`"
@@ -45,15 +43,15 @@ def plan(scenario: Scenario, request: Request, commands: list[Any]) -> list[Any]
         asks.append((index, ask))
     request.asks, request.joins = asks, len(commands) - first_join
     request.keys = [key.to_bytes(32) for _, key in sorted(keys.items())]
-    request.plan_seed = scenario._seed(None)
+    request.plan_seed = scenario.seed(None)
     return commands
 
 
-def _observed(scenario: Scenario) -> tuple[dict[int, int], list[tuple[int, Ask]]]:
+def _observed(scenario: Resolved) -> tuple[dict[int, int], list[tuple[int, Ask]]]:
     """Returns each peer's key, and each command with its `cx.ask`."""
     keys: dict[int, int] = {}
     issued: list[tuple[int, Ask]] = []
-    base: Any = Kademlia if scenario._shares_files else Discovery
+    base: Any = Kademlia if scenario.shares_files else Discovery
 
     class Listener(base):
         finding = ()
@@ -70,13 +68,12 @@ def _observed(scenario: Scenario) -> tuple[dict[int, int], list[tuple[int, Ask]]
         def find(self, item: bytes, cx: Context) -> None: ...
 
     listening = scenario.but(protocol=Listener, invariants=(), at_rest=())
-    for key in (*arguments.NOT_CHECKED, "parameters", "classes", "builtin_laws"):
-        listening._keys.pop(key, None)
+    listening = listening.without(*arguments.NOT_CHECKED, "parameters", "classes", "builtin_laws")
     # It warns that no operation has ended.
     with warnings.catch_warnings(action="ignore", category=UserWarning):
-        listening.simulate(capture="off", progress=False)
+        listening.source.simulate(capture="off", progress=False)
     heard = {number for number, _ in issued}
-    if missed := [it for number, it in enumerate(scenario._asks, 1) if number not in heard]:
+    if missed := [it for number, it in enumerate(scenario.asks, 1) if number not in heard]:
         raise PeerglassError(
             f"the command {missed[0].command!r} reaches no handler: ask at a time at which "
             f"p{missed[0].peer} has joined"

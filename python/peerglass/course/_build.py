@@ -8,6 +8,7 @@ from typing import Any
 
 from peerglass import _native
 from peerglass._native import PeerglassError
+from peerglass._scenario.resolved import resolve
 from peerglass.protocol import Protocol
 from peerglass.scenario import Scenario
 
@@ -31,11 +32,11 @@ def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
     rest = {key: changes[key] for key in sorted(keys, key=lambda key: "." in key)}
     if built.protocol is not None and isinstance(rest.get("protocol"), type):
         built = _with_variant(built, rest.pop("protocol"), changes)
-    for key, table in built._keys.items():
+    for key, table in resolve(built).keys.items():
         if key != "classes" and isinstance(table, dict) and isinstance(rest.get(key), dict):
             rest[key] = table | rest[key]
     strict = ["builtin_laws"] if built.protocol is None else ["every_event", "simulate_at_rest"]
-    built = built.but({key: True for key in strict if key not in built._keys} | rest)
+    built = built.but({key: True for key in strict if key not in resolve(built).keys} | rest)
     if rest.keys() - {"seed", "protocol"}:
         _refuse_unknown(built, rest, own)
     return built
@@ -55,7 +56,7 @@ def parameters(scenario: Build) -> dict[str, Any]:
 def roles(scenario: Scenario) -> list[type[Protocol]]:
     """Returns the classes that the peers run, the main one first. A built-in protocol has none."""
     main = scenario.protocol
-    return [] if main is None else [main, *scenario._keys.get("classes", {}).values()]
+    return [] if main is None else [main, *resolve(scenario).keys.get("classes", {}).values()]
 
 
 def replaced_classes(scenario: Scenario, variants: Iterable[type]) -> dict[Any, type]:
@@ -63,7 +64,7 @@ def replaced_classes(scenario: Scenario, variants: Iterable[type]) -> dict[Any, 
     variants = list(variants)
     return {
         who: next((variant for variant in variants if issubclass(variant, original)), original)
-        for who, original in scenario._keys.get("classes", {}).items()
+        for who, original in resolve(scenario).keys.get("classes", {}).items()
     }
 
 
@@ -74,7 +75,7 @@ def _with_variant(scenario: Scenario, variant: type, given: Mapping[str, Any]) -
     # A parameter that only repeats the original's default must not undo the variant's own value.
     attributes = {
         f"parameters.{name}": getattr(variant, name)
-        for name, value in scenario._keys.get("parameters", {}).items()
+        for name, value in resolve(scenario).keys.get("parameters", {}).items()
         if name not in given and hasattr(variant, name) and getattr(original, name, ...) == value
     }
     if original is main:
@@ -85,7 +86,7 @@ def _with_variant(scenario: Scenario, variant: type, given: Mapping[str, Any]) -
 def _refuse_unknown(scenario: Scenario, keys: Iterable[str], own: Iterable[str]) -> None:
     """The engine would name only its own keys, in a file that the student has never seen."""
     try:
-        _native.check_scenario(*scenario._for_engine())
+        _native.check_scenario(*resolve(scenario).for_engine())
     except PeerglassError as why:
         for key in keys:
             if f"unknown field `{key}`" in str(why):

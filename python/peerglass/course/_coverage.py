@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from peerglass._scenario.resolved import resolve
 from peerglass.found import Found
 from peerglass.scenario import Scenario
 
@@ -50,7 +51,7 @@ def of_hunts(hunts: Sequence[tuple[Scenario, Found]], max_faults: int, first: in
 def of_simulations(scenarios: Sequence[Scenario], seed: int = 1) -> str:
     """Describes one simulation of each scenario, with the seeds from `seed` on."""
     kinds: list[str] = []
-    for keys in (scenario._keys for scenario in scenarios):
+    for keys in (resolve(scenario).keys for scenario in scenarios):
         kinds += [fault["kind"] for fault in keys.get("fault", ())]
         kinds += [kind for kind in ("loss", "duplicate") if keys.get("network", {}).get(kind)]
     faults = ", ".join(dict.fromkeys(_FAULTS.get(kind, f"{kind} faults") for kind in kinds))

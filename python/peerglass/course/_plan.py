@@ -13,6 +13,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from peerglass._scenario.arguments import NOT_CHECKED
+from peerglass._scenario.resolved import resolve
 from peerglass.course._build import Build, parameters, replaced_classes, roles
 from peerglass.course._search import OPTIONS, Check, Explore, Hunt, Script, Search, with_options
 
@@ -107,7 +108,7 @@ def _adapted(search: Search, changes: Changes, protocol: object, shared: set[str
     scenario = search.scenario(**adapted)
     if "classes" in changes:
         adapted["classes"] = replaced_classes(scenario, changes["classes"].values())
-    tables, fixed = (*_OF_THE_PROTOCOL, protocol), _flat(scenario._keys)
+    tables, fixed = (*_OF_THE_PROTOCOL, protocol), _flat(resolve(scenario).keys)
     for key, value in _flat(changes).items():
         is_fixed = _table(key) == "parameters" and key in fixed
         if key in shared or (_table(key) in tables and not is_fixed):
@@ -147,7 +148,7 @@ def _protocol(module: Module, search: Search | Demo) -> object:
     """Returns the nearest class that a demonstration runs, or the name of a built-in protocol."""
     scenario = _default(search.scenario)
     if scenario.protocol is None:
-        return scenario._keys.get("protocol", "files")
+        return resolve(scenario).keys.get("protocol", "files")
     shown = [_default(demo.scenario).protocol for demo in module.demos]
     return next((it for it in scenario.protocol.__mro__ if it in shown), shown[0])
 

@@ -10,6 +10,7 @@ import inspect
 from collections.abc import Collection
 from typing import NamedTuple
 
+from peerglass._scenario.resolved import resolve
 from peerglass.scenario import Scenario
 
 ENDLESS = 100 * 365 * 24 * 3600
@@ -31,7 +32,7 @@ _FAULTS = {
 
 def without_script(scenario: Scenario, given: Collection[str] = ()) -> Scenario:
     """Returns the sandbox of a scenario. The keys that a user has `given` stay as they are."""
-    keys = scenario._keys
+    keys = resolve(scenario).keys
     if "duration" not in given:
         open_ended = keys.get("open_ended") if "open_ended" in given else True
         scenario = scenario.but(duration=f"{ENDLESS} s", open_ended=open_ended)
@@ -41,9 +42,7 @@ def without_script(scenario: Scenario, given: Collection[str] = ()) -> Scenario:
         return scenario
     faults = [it for it in keys.get("fault") or () if it["kind"] in _SETTING]
     # "Eventually" has a deadline only in a script, and no endless run can violate it.
-    invariants = [
-        it for it in scenario._laws if not (inspect.getdoc(it) or "").startswith("Eventually")
-    ]
+    invariants = [it for it in resolve(scenario).invariants if not _is_eventual(it)]
     scenario = scenario.but(faults=faults, invariants=invariants)
     if scenario.asks:
         # The report of a scripted crash never comes, but stays in the menu of requests.
@@ -51,6 +50,10 @@ def without_script(scenario: Scenario, given: Collection[str] = ()) -> Scenario:
         asks = [it._replace(at=never) if _reports_crash(it.command) else it for it in scenario.asks]
         scenario = scenario.but(asks=asks)
     return scenario
+
+
+def _is_eventual(invariant: object) -> bool:
+    return (inspect.getdoc(invariant) or "").startswith("Eventually")
 
 
 def _reports_crash(command: object) -> bool:

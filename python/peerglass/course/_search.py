@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary
 from peerglass._native import PeerglassError
 from peerglass._outcome import UnrestWarning
 from peerglass._scenario.arguments import NOT_CHECKED
+from peerglass._scenario.resolved import resolve
 from peerglass.course import _coverage, _statements
 from peerglass.course._build import Build, build, roles
 from peerglass.course._report import WIDTH, Report, cut_short
@@ -98,9 +99,8 @@ class Explore:
         return _report(*hunts[-1], _coverage.of_hunts(hunts, self.max_faults, self.first_seed))
 
     def _hunt(self, scenario: Scenario, seed: int, max_faults: int) -> Found:
-        hunted = scenario.but()
         # A lesson may share the scenario with a simulation, but a hunt chooses its own faults.
-        hunted._keys = {key: it for key, it in hunted._keys.items() if key not in NOT_CHECKED}
+        hunted = resolve(scenario).without(*NOT_CHECKED).source
         with warnings.catch_warnings():
             warnings.simplefilter("ignore", IncompleteSearchWarning)
             return hunted.hunt(
@@ -276,7 +276,7 @@ def _invariants(
 ) -> dict[str, str]:
     """Returns the first paragraph of each invariant's docstring, by its name."""
     invariants = _statements.built_in(scenario)
-    for invariant in (*scenario._laws, *scenario._at_rest, *after):
+    for invariant in (*resolve(scenario).all_invariants, *after):
         summary = (inspect.getdoc(invariant) or "").partition("\n\n")[0]
         invariants[invariant.__name__] = " ".join(summary.split())
     return invariants

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from peerglass import _platform
 from peerglass._native import PeerglassError
+from peerglass._scenario.resolved import resolve
 from peerglass.node import Node, identity
 from peerglass.scenario import Scenario
 
@@ -15,7 +16,7 @@ from peerglass.scenario import Scenario
 @asynccontextmanager
 async def cluster(scenario: Scenario) -> AsyncIterator[list[Node]]:
     """Yields one node for each peer, in order. They form a group, and listen on loopback."""
-    _, _, setup = scenario._for_engine()
+    _, _, setup = resolve(scenario).for_engine()
     if setup is None:
         raise PeerglassError(
             f"`{scenario.title}` is about a built-in protocol: only Protocol classes run as nodes"

@@ -1,5 +1,6 @@
 """What a report says about the invariants of a built-in protocol."""
 
+from peerglass._scenario.resolved import resolve
 from peerglass.scenario import Scenario
 
 _FOR_STUDENTS = {
@@ -21,7 +22,7 @@ engine cannot reword them, because violations store them."""
 
 def built_in(scenario: Scenario) -> dict[str, str]:
     """Returns a sentence for each built-in invariant that the scenario exercises, by its name."""
-    keys = scenario._keys
+    keys = resolve(scenario).keys
     # These are checked too, but "held" would claim a result where nothing could have failed.
     idle: set[str] = set()
     if not keys.get("content") and not keys.get("workload"):
@@ -30,6 +31,6 @@ def built_in(scenario: Scenario) -> dict[str, str]:
         idle.add("no-double-spend")
     return {
         name: _FOR_STUDENTS.get(name, f"{says[:1].upper()}{says[1:]}.")
-        for name, says in scenario._builtin_laws().items()
+        for name, says in resolve(scenario).builtin_invariants().items()
         if name not in idle
     }

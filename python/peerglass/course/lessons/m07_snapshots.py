@@ -51,7 +51,7 @@ def two_initiators(peers: int = 4, seed: int = 1) -> pg.Scenario:
     scenario = bank(size(seed, 3, peers))
     return scenario.but(
         title="A snapshot with two initiators",
-        asks=[*scenario._asks, pg.ask(1, "snapshot", 0.3)],
+        asks=[*scenario.asks, pg.ask(1, "snapshot", 0.3)],
         at_rest=[termination, all_return, all_paid, emits("record", "send", "receive")],
     )
 

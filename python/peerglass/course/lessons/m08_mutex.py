@@ -139,7 +139,7 @@ def repeated(scenario: Callable[..., pg.Scenario]) -> Explore:
     def contended(peers: int = 4, seed: int = 1) -> pg.Scenario:
         once = scenario(size(seed, 1, peers))
         invariants = [mutual_exclusion, inside_until_done]
-        return once.but(asks=once._asks * 3, invariants=invariants, at_rest=[all_return])
+        return once.but(asks=once.asks * 3, invariants=invariants, at_rest=[all_return])
 
     return Explore(contended, kinds=["early"], max_faults=12, runs=10, seeds=4)
 
@@ -147,7 +147,7 @@ def repeated(scenario: Callable[..., pg.Scenario]) -> Explore:
 def busy_ring(peers: int = 4, seed: int = 1) -> pg.Scenario:
     """The token never rests, so only a simulation shows that repeated requests are served."""
     once, rng = token_ring(peers), random.Random(seed)
-    asks = [it._replace(at=rng.randrange(1, 2000) / 1000) for it in once._asks * 3]
+    asks = [it._replace(at=rng.randrange(1, 2000) / 1000) for it in once.asks * 3]
     return once.but(asks=asks, network=latency("10 ms", "300 ms"), duration="15 s")
 
 

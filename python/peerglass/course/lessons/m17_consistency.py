@@ -28,6 +28,7 @@ from itertools import zip_longest
 
 import peerglass as pg
 from peerglass import history
+from peerglass._scenario.resolved import resolve
 from peerglass.course import Bug, Check, Demo, Figure, Hunt, Module
 from peerglass.course._build import require_peers
 from peerglass.course.consistency import LEADER, Linearizable, ReadYourWrites, Sequential
@@ -149,7 +150,7 @@ def overwrites(protocol: type[Linearizable]) -> Hunt:
 
 def verdicts(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     """Each model implies the next, and this program tells them apart."""
-    invariants = [it.__name__.replace("_", "-") for it in scenario._laws]
+    invariants = [it.__name__.replace("_", "-") for it in resolve(scenario).invariants]
     is_promised = False
     for level in LEVELS.values():
         is_promised = is_promised or level in invariants

@@ -126,7 +126,7 @@ def phases(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
 
 def misses(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     n, r, w = scenario["peers"], 2, 2
-    keys = {"parameters.r": r, "parameters.w": w, "asks": voting(n, TRIALS)._asks}
+    keys = {"parameters.r": r, "parameters.w": w, "asks": voting(n, TRIALS).asks}
     many = final(scenario.but(keys, faults=[]), run)
     reads = [event.result for event in many.peers[-1].events if event.name == "done"]
     missed = sum(value != turn for turn, value in enumerate(reads)) / TRIALS

@@ -89,7 +89,7 @@ def shopping_cart(peers: int = 3, asks: Sequence[pg.Ask] = ()) -> pg.Scenario:
 
 def restarted(scenario: Callable[..., pg.Scenario], *updates: tuple[int, Any]) -> pg.Scenario:
     """After the partition has healed, p0 restarts, and then the updates come one at a time."""
-    before = [ask for ask in scenario()._asks if ask.command != "sync"]
+    before = [ask for ask in scenario().asks if ask.command != "sync"]
     after = [pg.ask(peer, update, 2 + turn) for turn, (peer, update) in enumerate(updates)]
     return scenario(asks=before + after).but(
         faults=[*scenario()["fault"], pg.crash(0, at=1.2, back=1.5)]

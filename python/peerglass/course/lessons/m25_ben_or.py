@@ -102,7 +102,7 @@ def second_input(seed: int = 1) -> pg.Scenario:
         assert values(world, "decide") <= {first}, f"the second input {1 - first} is decided"
 
     scenario = consensus("Ben-Or's consensus with a second input", [first] * 3)
-    asks = [*scenario._asks, *(pg.ask(peer, 1 - first, 0.11) for peer in range(3))]
+    asks = [*scenario.asks, *(pg.ask(peer, 1 - first, 0.11) for peer in range(3))]
     return scenario.but(asks=asks, invariants=[agreement, first_input_kept])
 
 

@@ -104,7 +104,7 @@ def unavailability(k: int, n: int, a: float) -> float:
 def figures(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     """A holder that is down is one that a request does not reach."""
     large = stored(10, 16, 0, [pg.ask(0, "get", 1 + trial) for trial in range(TRIALS)])
-    keys = {"parameters.k": 10, "parameters.n": 16, "peers": large["peers"], "asks": large._asks}
+    keys = {"parameters.k": 10, "parameters.n": 16, "peers": large["peers"], "asks": large.asks}
     down = pg.loss(0.3, at=0.5, senders=0)
     reads = events(final(scenario.but(keys, faults=[down]), run), "decoded")
     p = unavailability(10, 16, 0.7)

@@ -21,6 +21,7 @@ from itertools import groupby, permutations, product, zip_longest
 from typing import Any
 
 import peerglass as pg
+from peerglass._scenario.resolved import resolve
 from peerglass.course import Bug, Demo, Figure, Hunt, Module
 from peerglass.course._search import SCENARIOS, Explore
 from peerglass.course.hole_punching import Client, S, Server
@@ -139,7 +140,7 @@ def captions(run: pg.Run, replay: pg.Replay) -> Iterator[Caption]:
 
 def port(run: pg.Run, host: int, destination: int) -> int:
     """Numbers a host's public port."""
-    nats = SCENARIOS[run]._keys.get("nat", [])
+    nats = resolve(SCENARIOS[run]).keys.get("nat", [])
     kinds = {peer: nat["kind"] for nat in nats for peer in nat.get("who", {}).get("peers", [host])}
     return 1000 * (host + 5) + (kinds.get(host) == "symmetric" and destination != S)
 

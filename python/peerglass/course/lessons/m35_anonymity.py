@@ -130,7 +130,7 @@ def long_paths(run: pg.Run) -> None:
 
 def linked(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     b, rounds = scenario["parameters.batch"], 100
-    asks = mixes(scenario["parameters.mixes"], b, rounds)._asks
+    asks = mixes(scenario["parameters.mixes"], b, rounds).asks
     tries = guesses(final(scenario.but(asks=asks), run))
     share, error = sum(tries) / len(tries), 4 / b / math.sqrt(rounds)
     yield derived(
@@ -146,7 +146,7 @@ def exposure(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     n, p = scenario["peers"] - 1, scenario["parameters.p_forward"]
     c = sum(isinstance(state, Collaborator) for state in run.states.values())
     first: dict[str, pg.Peer] = {}
-    for _, _, event in final(scenario.but(asks=crowds(n, c, p, PATHS)._asks), run).timeline:
+    for _, _, event in final(scenario.but(asks=crowds(n, c, p, PATHS).asks), run).timeline:
         if event.name == "observed":
             first.setdefault(event.url, event.predecessor)
     published = 1 - p * (n - c - 1) / n
