@@ -19,6 +19,7 @@ mod paths;
 mod platforms;
 mod products;
 mod python;
+mod python_layers;
 mod removals;
 mod test_files;
 mod viewer;

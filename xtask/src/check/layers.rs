@@ -27,7 +27,7 @@ use std::collections::BTreeSet;
 use cargo_metadata::Metadata;
 
 use super::dependencies::{self, Graph, Package};
-use super::{Verdict, imports};
+use super::{Verdict, imports, python_layers};
 use crate::tools::Failure;
 
 /// A crate's layer: its name without the prefix, its rank, and the crates that it may depend on.
@@ -129,9 +129,10 @@ pub(crate) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
     let ours = graph.values().filter(|package| package.ours).count();
     Ok(Verdict::new(
         format!(
-            "{ours} crates depend only downwards, and ranks 0 to 3 on no socket, executor or RNG"
+            "{ours} crates and the Python package depend only downwards, and ranks 0 to 3 on no \
+             socket, executor or RNG"
         ),
-        [judge(&graph), imports::check()?].concat(),
+        [judge(&graph), imports::check()?, python_layers::check()?].concat(),
     ))
 }
 
