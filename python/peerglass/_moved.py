@@ -8,19 +8,26 @@ import importlib
 import sys
 from importlib.machinery import ModuleSpec
 from types import ModuleType
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 MODULES = {
-    "peerglass._case": "peerglass._search.case",
-    "peerglass._counterexample": "peerglass._search.counterexample",
     "peerglass._graph": "peerglass._scenario.graph",
     "peerglass._peer_wire": "peerglass._swarm.peer_wire",
     "peerglass._pipeline": "peerglass._swarm.pipeline",
+    "peerglass._raised": __name__,
     "peerglass._reserve": "peerglass._swarm.reserve",
     "peerglass._torrent": "peerglass._swarm.torrent",
     "peerglass._world_found": "peerglass._world.found",
     "peerglass._world_inputs": "peerglass._world.inputs",
 }
+
+
+class Circumstances(NamedTuple):
+    """What 0.1.4 attached to an exception in a search. Nothing reads it any more."""
+
+    events: list[str]
+    is_of_handler: bool
+    lacks_copies: bool
 
 
 class Importer:

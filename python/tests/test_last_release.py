@@ -27,6 +27,7 @@ ROOT = Path(__file__).resolve().parents[2]
 OUTDATED: dict[str, dict[str, str]] = tomllib.loads(
     Path(__file__).with_name("last_release.toml").read_text(encoding="utf-8")
 )
+RESOLVED = "pg._scenario.resolved"
 MOVED = {
     "peerglass._rows": "peerglass._records.rows",
     "peerglass._file_form": "peerglass._scenario.file_form",
@@ -38,9 +39,11 @@ MOVED = {
     "peerglass._invariant_probes": "peerglass._search.invariants",
     "_case, _search_command": "_search_command; import peerglass._search.case as _case",
     ", _simulated_hunt\n": "; import peerglass._search.simulated as _simulated_hunt\n",
-    "pg.Scenario._for_engine": "pg._scenario.resolved.Resolved.for_engine",
-    'pg.Scenario, "_for_engine"': 'pg._scenario.resolved.Resolved, "for_engine"',
-    "_case.origin(lab)": "_case.origin(pg._scenario.resolved.resolve(lab))",
+    "pg.Scenario._for_engine": f"{RESOLVED}.Resolved.for_engine",
+    'pg.Scenario, "_for_engine"': f'{RESOLVED}.Resolved, "for_engine"',
+    "_case.origin(lab)": f"_case.origin({RESOLVED}.resolve(lab))",
+    "case.applied_to(": f"(lambda it, own: case.applied_to({RESOLVED}.resolve(it), own))(",
+    '[0]["kademlia.k"]': '[0].source["kademlia.k"]',
     '"LawBroken in "': '"InvariantViolated in "',
     "._answer['again']": "._result.again",
     '._answer.get("says")': '._summary()["says"]',

@@ -97,9 +97,9 @@ def test_a_case_that_no_longer_fits_does_not_pass(tmp_path: Path) -> None:
 def test_a_case_keeps_the_parameters_that_shrinking_has_removed() -> None:
     lab = LABS["files"].but(kademlia={"k": 3})
     case = Case(LABS["files"].but(seed=1).to_toml(), None, origin(resolve(lab)))
-    assert "kademlia" not in case.applied_to(lab, ())[0].to_toml()
-    assert case.applied_to(lab.but(kademlia={"k": 4}), ())[0]["kademlia.k"] == 4
-    assert "may need the default" in case._replace(origin=None).applied_to(lab, ())[1][0]
+    assert "kademlia" not in case.applied_to(resolve(lab), ())[0].to_toml()
+    assert case.applied_to(resolve(lab.but(kademlia={"k": 4})), ())[0].source["kademlia.k"] == 4
+    assert "may need the default" in case._replace(origin=None).applied_to(resolve(lab), ())[1][0]
 
 
 def test_the_model_checker_gives_the_keys_and_commands_of_a_simulation() -> None:

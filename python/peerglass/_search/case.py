@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 import tomllib
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -45,7 +46,7 @@ def origin(scenario: Resolved) -> Origin:
     return Origin(protocol, names, [shown(tuple(it)) for it in scenario.asks], _tables(keys))
 
 
-def _tables(keys: dict[str, Any]) -> dict[str, Any]:
+def _tables(keys: Mapping[str, Any]) -> dict[str, Any]:
     return {name: table for name, table in keys.items() if name in _TABLES and table}
 
 

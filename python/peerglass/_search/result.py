@@ -92,7 +92,9 @@ class Result:
     def of(cls, request: Request, answer: Mapping[str, Any]) -> Result:
         """Converts the answer of an engine in Rust."""
         finding = Finding(**_members(Finding, answer)) if "says" in answer else None
-        return cls(**_members(cls, {**answer, "request": request, "finding": finding}))
+        result = cls(**_members(cls, {**answer, "request": request, "finding": finding}))
+        result.has_rest_invariants = answer.get("has_rest_laws", False)  # in the pickles of 0.1.4
+        return result
 
     @property
     def verdict(self) -> Verdict:
