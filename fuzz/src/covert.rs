@@ -1,7 +1,7 @@
 //! Covert HTTPS: access lines, the opening handshake, and the records of a session.
 
-use peerglass_net::carriers::covert::fuzzing;
-pub(crate) use peerglass_net::carriers::covert::fuzzing::upgrade;
+use peerglass_net::transports::covert::fuzzing;
+pub(crate) use peerglass_net::transports::covert::fuzzing::upgrade;
 
 pub(crate) fn line(bytes: &[u8]) {
     fuzzing::line(&String::from_utf8_lossy(bytes));

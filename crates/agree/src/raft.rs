@@ -41,7 +41,7 @@
 //! replacing it. Two options from Ongaro's thesis (sections 6.2 and 9.6) restore progress: with
 //! CheckQuorum that leader steps down, and with PreVote it cannot depose its successors.
 //!
-//! # Invariants (figure 3, [`laws`])
+//! # Invariants (figure 3, [`invariants`])
 //!
 //! Five safety properties hold in every run, under any crashes and message loss. The tests search
 //! for a violation, and find one as soon as a server forgets its vote (`tests/raft.rs` of this
@@ -60,7 +60,7 @@
 //! committed, and the application skips numbers that it has already seen (section 8).
 
 pub mod election;
-pub mod laws;
+pub mod invariants;
 pub mod log;
 mod message;
 mod options;
@@ -79,6 +79,9 @@ pub use log::{Entry, Log, Position};
 pub use message::{Body, Command, Event, Message, Timer};
 use options::{Lease, Options};
 pub use wire::Wire;
+
+// A released name.
+pub use invariants as laws;
 
 /// Parameters of all servers.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,7 +8,7 @@ use std::fmt;
 
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_lab::subject::{Ended, Heard};
-use peerglass_sim::laws::{Breach, Law, Shown, Verdict, View};
+use peerglass_sim::invariants::{Breach, Invariant, Shown, Verdict, View};
 use peerglass_trace::{Record, What};
 
 pub(crate) const ONCE: &str = "once";
@@ -57,32 +57,32 @@ impl fmt::Display for Label {
 pub(crate) type Text<E> = fn(&E) -> Option<&[u8]>;
 
 /// Returns the invariant `name`, if it is [`ONCE`] or [`ADDRESSEE`].
-pub(crate) fn law<P: Protocol + 'static>(
+pub(crate) fn invariant<P: Protocol + 'static>(
     name: &str,
     text: Text<P::Event>,
-) -> Option<Box<dyn Law<P, Heard<P>>>> {
+) -> Option<Box<dyn Invariant<P, Heard<P>>>> {
     let name = [ONCE, ADDRESSEE].into_iter().find(|own| *own == name)?;
-    Some(Box::new(DeliveryLaw {
+    Some(Box::new(DeliveryInvariant {
         text,
         checked: BTreeMap::new(),
         deliveries: Deliveries::new(name),
     }))
 }
 
-struct DeliveryLaw<E> {
+struct DeliveryInvariant<E> {
     text: Text<E>,
     /// The number of events checked so far, for each peer.
     checked: BTreeMap<Peer, usize>,
     deliveries: Deliveries,
 }
 
-impl<P: Protocol> Law<P, Heard<P>> for DeliveryLaw<P::Event> {
+impl<P: Protocol> Invariant<P, Heard<P>> for DeliveryInvariant<P::Event> {
     fn name(&self) -> &'static str {
-        self.deliveries.law
+        self.deliveries.invariant
     }
 
     fn says(&self) -> &'static str {
-        match self.deliveries.law {
+        match self.deliveries.invariant {
             ONCE => "a peer delivers a message at most once between two restarts",
             _ => "a message is delivered with its label intact, and only to its addressee",
         }
@@ -102,14 +102,14 @@ impl<P: Protocol> Law<P, Heard<P>> for DeliveryLaw<P::Event> {
 
     /// [`ONCE`] needs the times of restarts, which only records have.
     fn on_peers(&mut self, peers: &[Shown<'_, P, Heard<P>>]) -> Verdict {
-        match self.deliveries.law {
+        match self.deliveries.invariant {
             ONCE => Ok(()),
             _ => self.check_new_events(peers),
         }
     }
 }
 
-impl<E> DeliveryLaw<E> {
+impl<E> DeliveryInvariant<E> {
     fn check_new_events<P: Protocol<Event = E>>(
         &mut self,
         peers: &[Shown<'_, P, Heard<P>>],
@@ -129,7 +129,7 @@ impl<E> DeliveryLaw<E> {
 
 /// The part of an invariant that does not depend on the protocol.
 struct Deliveries {
-    law: &'static str,
+    invariant: &'static str,
     /// The times at which each peer came up.
     starts: BTreeMap<Peer, Vec<Time>>,
     /// The time of the last delivery, by peer and message.
@@ -137,15 +137,19 @@ struct Deliveries {
 }
 
 impl Deliveries {
-    fn new(law: &'static str) -> Self {
+    fn new(invariant: &'static str) -> Self {
         let starts = BTreeMap::new();
         let last = BTreeMap::new();
-        Self { law, starts, last }
+        Self {
+            invariant,
+            starts,
+            last,
+        }
     }
 
     fn check(&mut self, peer: Peer, at: Time, text: &[u8]) -> Verdict {
         let label = Label::parse(text);
-        if self.law == ADDRESSEE {
+        if self.invariant == ADDRESSEE {
             if label.is_some_and(|label| label.to.is_none_or(|to| to == peer)) {
                 return Ok(());
             }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use peerglass_core::{Peer, Protocol};
 use peerglass_lab::subject::Heard;
-use peerglass_sim::laws::{Law, Shown, Verdict, View};
+use peerglass_sim::invariants::{Invariant, Shown, Verdict, View};
 
 /// A run as an invariant sees it.
 pub(crate) type World<'a, P> = View<'a, P, Heard<P>>;
@@ -13,7 +13,7 @@ pub(crate) type World<'a, P> = View<'a, P, Heard<P>>;
 pub(crate) type Peers<'a, P> = [Shown<'a, P, Heard<P>>];
 
 /// A stateless invariant.
-pub(crate) struct Invariant<P: Protocol> {
+pub(crate) struct NamedInvariant<P: Protocol> {
     pub(crate) name: &'static str,
     /// The statement of the invariant, in words.
     pub(crate) says: &'static str,
@@ -30,13 +30,13 @@ pub(crate) enum Check<P: Protocol> {
 
 /// Returns the one of `invariants` that is called `name`.
 pub(crate) fn find<P: Protocol + 'static>(
-    invariants: &'static [Invariant<P>],
+    invariants: &'static [NamedInvariant<P>],
     name: &str,
-) -> Option<Box<dyn Law<P, Heard<P>>>> {
+) -> Option<Box<dyn Invariant<P, Heard<P>>>> {
     Some(Box::new(invariants.iter().find(|it| it.name == name)?))
 }
 
-impl<P: Protocol> Law<P, Heard<P>> for &Invariant<P> {
+impl<P: Protocol> Invariant<P, Heard<P>> for &NamedInvariant<P> {
     fn name(&self) -> &'static str {
         self.name
     }

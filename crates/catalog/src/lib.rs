@@ -32,7 +32,7 @@
 //! | `Ended` | the end of a request, which succeeded if `well` is set |
 //! | `Seen`, `Measure` | a finished run, whose warm-up ends at `from`; a metric computed from it |
 //! | `Heard` | a peer's application (its `host`), which stores the events that the peer emits |
-//! | `Law`, `says`, `Breach` | an invariant; its statement; a violation |
+//! | `says`, `Breach` | the statement of an invariant; a violation |
 //! | `on_look`, `Shown` | a check of the whole simulation's state; one peer in such a check |
 //! | `STATE_LAWS` | the invariants that read only the peers, which the model checker can evaluate |
 //! | `Checkpoints` | how to copy a running simulation, so that it can be resumed from there |
@@ -54,12 +54,15 @@ use std::fmt::Display;
 use std::sync::LazyLock;
 
 use peerglass_core::layout::Format;
-use peerglass_core::{Acquaintances, Cx, Operation, Protocol};
-use peerglass_lab::laws::{Laws, ParseLawsError};
+use peerglass_core::{Cx, Operation, PeerKeys, Protocol};
+use peerglass_lab::invariants::{Invariants, ParseInvariantsError};
 use peerglass_lab::registry;
 use peerglass_lab::runner::AnyProtocol;
 use peerglass_lab::subject::row;
 use peerglass_lab::summary::{Amount, Measure};
+
+// A released name.
+pub use invariants as laws;
 
 /// The protocols that are not compiled into the lab. Add a new one here, as `row::<ItsSubject>()`
 /// or `discovery_row::<ItsProtocol>()`.
@@ -90,8 +93,8 @@ pub fn formats() -> Vec<(&'static str, &'static Format)> {
 ///
 /// # Errors
 /// Fails at the first unknown name.
-pub fn laws(text: &str) -> Result<Laws, ParseLawsError> {
-    Laws::parse_about(text, protocols())
+pub fn invariants(text: &str) -> Result<Invariants, ParseInvariantsError> {
+    Invariants::parse_about(text, protocols())
 }
 
 /// Returns measures from their names, amounts and descriptions.
@@ -125,7 +128,7 @@ fn explain<P: Protocol>(
 /// Records a sentence for replays: the peer's name, followed by `says`. It belongs to no traced
 /// operation. A real node omits it, because it only repeats an event or a message.
 fn narrate<P: Protocol>(cx: &mut Cx<'_, P>, name: &'static str, says: impl Display) {
-    if matches!(cx.acquaintances(), Acquaintances::Known(table) if !table.is_simulated()) {
+    if matches!(cx.acquaintances(), PeerKeys::Known(table) if !table.is_simulated()) {
         return;
     }
     let protocol = "decisions";

@@ -17,8 +17,8 @@ use peerglass_mesh::radio::{MAX_LIMIT, MIN_LIMIT};
 use peerglass_mesh::{
     Command, Config, Event, MAX_PRIVATE_TEXT, MAX_PUBLIC_TEXT, Mesh, Message, SignatureCache,
 };
-use peerglass_sim::laws::{Breach, Shown, Verdict};
-use peerglass_sim::{Frames, Law};
+use peerglass_sim::invariants::{Breach, Shown, Verdict};
+use peerglass_sim::{Frames, Invariant};
 use serde::Deserialize;
 
 use crate::delivery::{self, ADDRESSEE, Label, ONCE};
@@ -235,10 +235,10 @@ impl Subject for Crowd {
         ])
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Station<Mesh>, Heard<Station<Mesh>>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Station<Mesh>, Heard<Station<Mesh>>>>> {
         match name {
             MTU => Some(Box::new(WithinMtu)),
-            _ => delivery::law(name, text),
+            _ => delivery::invariant(name, text),
         }
     }
 }
@@ -307,7 +307,7 @@ impl Tally {
 /// The mesh must fragment whatever exceeds a link's MTU, because the radio drops it.
 struct WithinMtu;
 
-impl<P: Linked, H> Law<Station<P>, H> for WithinMtu {
+impl<P: Linked, H> Invariant<Station<P>, H> for WithinMtu {
     fn name(&self) -> &'static str {
         MTU
     }

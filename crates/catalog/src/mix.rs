@@ -21,7 +21,7 @@ use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Seen, Subjec
 use peerglass_lab::summary::{Amount, Measure, Quantiles};
 use peerglass_lab::units::Span;
 use peerglass_mix::{Command, Config, Event, Loopix, Message, Testnet, Traffic, Wire};
-use peerglass_sim::{Frames, Law};
+use peerglass_sim::{Frames, Invariant};
 use serde::Deserialize;
 
 use self::entropy::Observer;
@@ -232,8 +232,8 @@ impl Subject for Mixnet {
         crate::measures(measures)
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Loopix, Heard<Loopix>>>> {
-        delivery::law(name, text)
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Loopix, Heard<Loopix>>>> {
+        delivery::invariant(name, text)
     }
 }
 

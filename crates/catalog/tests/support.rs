@@ -6,7 +6,7 @@ use peerglass_lab::Scenario;
 use peerglass_lab::experiment::Experiment;
 use peerglass_lab::formula::Numbers;
 use peerglass_lab::hunt::{Drawing, Hunt};
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_sim::statistics::{Comparison, Tolerance, t_interval};
 use peerglass_trace::Off;
 use test_support::sized;
@@ -30,8 +30,8 @@ pub(crate) struct Figures(Numbers);
 impl Figures {
     /// Runs `scenario` with all its invariants, and checks its expectations.
     pub(crate) fn of(scenario: &Scenario, seed: u64) -> Self {
-        let laws: Laws = peerglass_catalog::laws("all").expect("all laws");
-        Self::under(Some(&laws), scenario, seed)
+        let invariants: Invariants = peerglass_catalog::invariants("all").expect("all laws");
+        Self::under(Some(&invariants), scenario, seed)
     }
 
     /// Runs the scenario `text` with `count` seeds, without invariants, which is faster.
@@ -41,8 +41,8 @@ impl Figures {
         runs.collect()
     }
 
-    fn under(laws: Option<&Laws>, scenario: &Scenario, seed: u64) -> Self {
-        let run = scenario.clone().start(seed, Box::new(Off), laws);
+    fn under(invariants: Option<&Invariants>, scenario: &Scenario, seed: u64) -> Self {
+        let run = scenario.clone().start(seed, Box::new(Off), invariants);
         let mut run = run.expect("a valid scenario");
         assert_eq!(run.run(1, &mut |_| true), None, "seed {seed}");
         let findings = run.findings();
@@ -77,7 +77,7 @@ pub(crate) fn hunt(text: &str, seeds: u64) -> Option<&'static str> {
     let most = 8;
     let byzantine = false;
     let scenario = parse(text).expect("a valid scenario");
-    let hunt = Hunt::new(scenario, Laws::all(), Drawing { most, byzantine });
+    let hunt = Hunt::new(scenario, Invariants::all(), Drawing { most, byzantine });
     let seeds = 0..sized(seeds, 10 * seeds);
     let outcome = hunt.expect("no content").run(seeds, 1, false, &());
     let found = outcome.expect("valid faults").found.pop()?;

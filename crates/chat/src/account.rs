@@ -12,7 +12,7 @@ use peerglass_core::{Name, Peer, Save, Saved, Time};
 
 use crate::history::{Change, Delivery, Entry, History, What};
 use crate::interface::{Config, Event};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::people::{Contact, Details, People, Who, storage_key};
 use crate::roster::MAX_NAME_LEN;
 use crate::user::flaw_of_name;
@@ -81,7 +81,7 @@ impl Account {
 /// Contacts.
 impl Account {
     /// Records the nickname and the address of a key. The key stays unknown if the table is full.
-    pub fn learn(&mut self, key: Public, nickname: &str, host: &str, now: Time) {
+    pub fn learn(&mut self, key: PublicKey, nickname: &str, host: &str, now: Time) {
         let who = Who::Key(key);
         let user = user_id(nickname, host);
         let Some(evicted) = self.people.admit(&who, &user, self.config.people) else {
@@ -109,7 +109,7 @@ impl Account {
     }
 
     /// Marks a [known](Self::learn) key as present or absent. A blocked key is never present.
-    pub fn set_present(&mut self, key: Public, is_present: bool) {
+    pub fn set_present(&mut self, key: PublicKey, is_present: bool) {
         let who = Who::Key(key);
         let Some(person) = self.people.get_mut(&who) else {
             return;
@@ -125,7 +125,7 @@ impl Account {
     /// # Errors
     ///
     /// Returns a message for the user if the name is unknown or ambiguous, or has no key.
-    pub fn find(&self, name: &str) -> Result<Public, String> {
+    pub fn find(&self, name: &str) -> Result<PublicKey, String> {
         match self.people.find(name) {
             Ok(Who::Key(key)) => Ok(key),
             Ok(Who::User(_)) => Err(format!("{name} has no key")),
@@ -135,13 +135,13 @@ impl Account {
 
     /// Returns whether a key is blocked.
     #[must_use]
-    pub fn blocks(&self, key: Public) -> bool {
+    pub fn blocks(&self, key: PublicKey) -> bool {
         let person = self.people.get(&Who::Key(key));
         person.is_some_and(|person| person.is_blocked)
     }
 
     /// Blocks or unblocks a key, and records the action in the history.
-    pub fn set_blocked(&mut self, key: Public, is_blocked: bool, now: Time) {
+    pub fn set_blocked(&mut self, key: PublicKey, is_blocked: bool, now: Time) {
         let who = Who::Key(key);
         let verb = if is_blocked { "block" } else { "unblock" };
         let summary = format!("{verb} {}", self.people.label(&who));
@@ -154,7 +154,7 @@ impl Account {
 
     /// Returns the [label](Contact::label) of a key.
     #[must_use]
-    pub fn label(&self, key: Public) -> String {
+    pub fn label(&self, key: PublicKey) -> String {
         self.people.label(&Who::Key(key))
     }
 
@@ -195,7 +195,7 @@ impl Account {
 impl Account {
     /// Records an outgoing message: a direct message if it has a recipient, otherwise a post.
     /// Returns its entry number.
-    pub fn sent(&mut self, to: Option<Public>, text: String, now: Time) -> u64 {
+    pub fn sent(&mut self, to: Option<PublicKey>, text: String, now: Time) -> u64 {
         let Some(to) = to.map(Who::Key) else {
             return self.add_entry(entry(What::Post, text, now));
         };
@@ -209,7 +209,7 @@ impl Account {
 
     /// Records an incoming message unless its sender is blocked. The sender may be unknown. A
     /// direct message has an id, and a post has none.
-    pub fn received(&mut self, from: Public, id: Option<String>, text: String, at: Time) {
+    pub fn received(&mut self, from: PublicKey, id: Option<String>, text: String, at: Time) {
         if self.blocks(from) {
             return;
         }
@@ -228,7 +228,7 @@ impl Account {
 
     /// Returns the receiver of a direct message of this user.
     #[must_use]
-    pub fn receiver(&self, number: u64) -> Option<Public> {
+    pub fn receiver(&self, number: u64) -> Option<PublicKey> {
         match self.history.get(number)?.to.first_key_value()? {
             (Who::Key(key), _) => Some(*key),
             (Who::User(_), _) => None,
@@ -236,7 +236,7 @@ impl Account {
     }
 
     /// Updates the delivery state of a direct message for `to`.
-    pub fn advance(&mut self, number: u64, to: Public, delivery: Delivery) {
+    pub fn advance(&mut self, number: u64, to: PublicKey, delivery: Delivery) {
         if let Some(change) = self.history.mark(number, &Who::Key(to), delivery) {
             self.save_entries([change]);
             let to = self.label(to);

@@ -58,7 +58,7 @@ impl Chat {
         self.roster.people().details(contact)
     }
 
-    /// Returns the [fingerprint](crate::keys::Public::fingerprint) of this peer's own key.
+    /// Returns the [fingerprint](crate::keys::PublicKey::fingerprint) of this peer's own key.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         self.roster.secret().public().fingerprint()

@@ -15,7 +15,7 @@ use peerglass_core::{Cx, Key, Peer, Saved, Time};
 
 use crate::Chat;
 use crate::history::{CLOCK, Entry, What};
-use crate::keys::{Public, Verification};
+use crate::keys::{PublicKey, Verification};
 use crate::message::{Kind, Message};
 use crate::outbox::REFUSED;
 use crate::people::{Sender, Who};
@@ -56,7 +56,7 @@ impl Chat {
         };
         let mut relay = None;
         if let (Some(to), Some(signer)) = (message.get(RELAY_TO), &signer) {
-            let to = Who::Key(Public::parse(to).ok_or("its RELAY_TO is not a valid key")?);
+            let to = Who::Key(PublicKey::parse(to).ok_or("its RELAY_TO is not a valid key")?);
             if to != self.roster.me() {
                 return self.roster.forward((signer, from), &to, message, cx);
             }

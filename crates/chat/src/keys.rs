@@ -43,6 +43,9 @@ use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
 use crate::lines::{Flaw, Style};
 use crate::message::Message;
 
+// A released name.
+pub use PublicKey as Public;
+
 /// The value of `ENC` for the only supported encryption scheme.
 const SEALED: &str = "x25519-chacha20poly1305";
 /// The number of hexadecimal digits in a fingerprint.
@@ -50,9 +53,9 @@ pub(crate) const FINGERPRINT_DIGITS: usize = 32;
 
 /// An Ed25519 public key, which identifies a peer regardless of its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Public([u8; 32]);
+pub struct PublicKey([u8; 32]);
 
-impl Public {
+impl PublicKey {
     /// Parses a key in its wire form, unpadded URL-safe base64.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
@@ -72,8 +75,9 @@ impl Public {
         self.0
     }
 
-    /// Returns the first 8 digits of the [fingerprint](Public::fingerprint). They tell names apart
-    /// on a screen, but do not identify a key: a match takes only about 2³² attempts to generate.
+    /// Returns the first 8 digits of the [fingerprint](PublicKey::fingerprint). They tell names
+    /// apart on a screen, but do not identify a key: a match takes only about 2³² attempts to
+    /// generate.
     #[must_use]
     pub fn short(&self) -> String {
         let mut digits = self.fingerprint();
@@ -90,7 +94,7 @@ impl Public {
     }
 }
 
-impl fmt::Display for Public {
+impl fmt::Display for PublicKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&URL_SAFE_NO_PAD.encode(self.0))
     }
@@ -102,7 +106,7 @@ pub(crate) enum Verification {
     /// The message is unsigned, so its sender is unauthenticated.
     Unsigned,
     /// The message has a valid signature by this key.
-    SignedBy(Public),
+    SignedBy(PublicKey),
     /// The signature is invalid: the message was modified, or not signed by the stated key.
     Invalid,
 }
@@ -131,8 +135,8 @@ impl Secret {
 
     /// Returns the public key.
     #[must_use]
-    pub fn public(&self) -> Public {
-        Public(self.0.verifying_key().to_bytes())
+    pub fn public(&self) -> PublicKey {
+        PublicKey(self.0.verifying_key().to_bytes())
     }
 
     /// Signs all lines of `message`.
@@ -144,7 +148,7 @@ impl Secret {
 
     /// Encrypts `message` for `to` inside a message of the same type. The caller must sign the
     /// result.
-    pub(crate) fn wrap(&self, message: &Message, to: Public) -> Message {
+    pub(crate) fn wrap(&self, message: &Message, to: PublicKey) -> Message {
         let text = message.lines.text(Style::Spaced, |_| true);
         // Sealing fails only for an invalid key, which cannot have signed anything either.
         let sealed = self.seal(&text, to, &self.public().to_string());
@@ -171,7 +175,7 @@ impl Secret {
 
     /// Encrypts `text` for `to`. `context` is associated data, which must match on decryption.
     /// Returns `None` if `to` is invalid or of low order.
-    fn seal(&self, text: &str, to: Public, context: &str) -> Option<String> {
+    fn seal(&self, text: &str, to: PublicKey, context: &str) -> Option<String> {
         let seed = self.seed();
         let length = (context.len() as u64).to_be_bytes();
         let all = [
@@ -210,7 +214,7 @@ impl Secret {
 }
 
 /// Derives the cipher for one message. Each key is used once, so the nonce can be constant.
-fn cipher(shared: [u8; 32], ephemeral: [u8; 32], to: Public) -> Option<ChaCha20Poly1305> {
+fn cipher(shared: [u8; 32], ephemeral: [u8; 32], to: PublicKey) -> Option<ChaCha20Poly1305> {
     // Low-order public keys yield an all-zero shared secret for any secret key.
     let all = [&b"lsnp-seal-v1\0"[..], &shared, &ephemeral, &to.0].concat();
     (shared != [0; 32]).then(|| ChaCha20Poly1305::new(&Key::of(&all).to_bytes().into()))
@@ -230,7 +234,7 @@ pub(crate) fn verify(message: &Message) -> Verification {
         return Verification::Unsigned;
     };
     let signer = || {
-        let public = Public::parse(message.get("PUBKEY")?)?;
+        let public = PublicKey::parse(message.get("PUBKEY")?)?;
         let signature = URL_SAFE_NO_PAD.decode(signature).ok()?;
         let signature = Signature::from_slice(&signature).ok()?;
         let key = VerifyingKey::from_bytes(&public.0).ok()?;
@@ -252,7 +256,7 @@ mod tests {
     /// The key of RFC 8032's first test vector; the hash is what `sha256sum` gives for its bytes.
     #[test]
     fn a_fingerprint_is_128_bits_of_the_keys_hash() {
-        let key = Public::parse("11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo").unwrap();
+        let key = PublicKey::parse("11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo").unwrap();
         assert_eq!(key.fingerprint(), "21fe31dfa154a261626bf854046fd227");
         assert_eq!(key.short(), "21fe31df");
     }
@@ -305,7 +309,7 @@ mod tests {
         low[0] = 0xec;
         low[1..31].fill(0xff);
         low[31] = 0x7f;
-        assert_eq!(secret(1).seal("hi", Public(low), ""), None);
+        assert_eq!(secret(1).seal("hi", PublicKey(low), ""), None);
         assert_eq!(secret(1).open(&STANDARD.encode([0; 64]), ""), None);
     }
 }

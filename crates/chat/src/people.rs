@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::{Key, Peer, Saved, Time};
 
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::lines::{Lines, Style};
 use crate::message::Kind;
 use crate::user;
@@ -23,7 +23,7 @@ use crate::user;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Who {
     /// A peer that signs, identified by its public key.
-    Key(Public),
+    Key(PublicKey),
     /// A peer that does not sign, identified by its user id.
     User(String),
 }
@@ -32,7 +32,7 @@ impl Who {
     /// Parses the saved form of a [`Who`].
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text.strip_prefix("key:") {
-            Some(key) => Public::parse(key).map(Who::Key),
+            Some(key) => PublicKey::parse(key).map(Who::Key),
             None => user::split(text).map(|_| Who::User(text.to_owned())),
         }
     }
@@ -80,7 +80,8 @@ pub struct Contact {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Details {
-    /// The [fingerprint](Public::fingerprint) of the contact's key, or `None` if it does not sign.
+    /// The [fingerprint](PublicKey::fingerprint) of the contact's key, or `None` if it does not
+    /// sign.
     pub fingerprint: Option<String>,
     /// `true` if the contact is [blocked](crate::Chat::block).
     pub is_blocked: bool,

@@ -26,7 +26,7 @@ use peerglass_core::{Cx, Peer};
 use crate::Chat;
 use crate::history::{Delivery, What};
 use crate::interface::{Event, Timer};
-use crate::keys::{Public, Verification, verify};
+use crate::keys::{PublicKey, Verification, verify};
 use crate::message::{Kind, Message};
 use crate::people::{Link, Sender, Who};
 use crate::user::{flaw_of_name, split};
@@ -42,7 +42,7 @@ pub enum Request {
     /// Delivers a message. A restart repeats this request.
     Send {
         /// The receiver.
-        to: Public,
+        to: PublicKey,
         /// The history entry number, or `None` for an acknowledgement.
         entry: Option<u64>,
         /// The idempotency key.
@@ -55,7 +55,7 @@ pub enum Request {
     /// Stops delivering a message.
     Cancel {
         /// The receiver.
-        to: Public,
+        to: PublicKey,
         /// The history entry number.
         entry: u64,
     },
@@ -66,9 +66,9 @@ pub enum Request {
 pub(crate) struct MailOutbox {
     requests: Vec<Request>,
     /// Unacknowledged messages by entry and receiver, with the friend who stores each.
-    open: BTreeMap<(u64, Public), Option<Public>>,
+    open: BTreeMap<(u64, PublicKey), Option<PublicKey>>,
     /// The messages whose acknowledgement has not timed out yet, by the attempt id of their timer.
-    recent: BTreeMap<u64, (u64, Public)>,
+    recent: BTreeMap<u64, (u64, PublicKey)>,
 }
 
 impl MailOutbox {
@@ -109,7 +109,7 @@ impl Chat {
 
     /// Returns whether the owner of `key` is blocked.
     #[must_use]
-    pub fn blocks(&self, key: Public) -> bool {
+    pub fn blocks(&self, key: PublicKey) -> bool {
         self.roster.is_blocked(&Who::Key(key))
     }
 
@@ -117,7 +117,7 @@ impl Chat {
     /// message and has not blocked them. The announcement must name `host`, from which it came, so
     /// that no other host can replay it.
     #[must_use]
-    pub fn correspondent(&self, message: &Message, host: &str) -> Option<Public> {
+    pub fn correspondent(&self, message: &Message, host: &str) -> Option<PublicKey> {
         let is_presence = matches!(message.kind, Kind::Profile | Kind::Ping);
         if !is_presence || split(message.get("USER_ID")?)?.1 != host {
             return None;
@@ -135,7 +135,7 @@ impl Chat {
     /// until the contact announces itself. Returns false if the contact table is full.
     pub fn add_remote(
         &mut self,
-        (key, name): (Public, &str),
+        (key, name): (PublicKey, &str),
         record: String,
         peer: Peer,
         cx: &mut Cx<'_, Self>,
@@ -171,7 +171,7 @@ impl Chat {
 
     /// Handles a message whose sender the mail service has authenticated. It may be days old, so it
     /// needs no valid token and says nothing about the sender's presence.
-    pub fn on_mail(&mut self, from: Public, message: Message, cx: &mut Cx<'_, Self>) {
+    pub fn on_mail(&mut self, from: PublicKey, message: Message, cx: &mut Cx<'_, Self>) {
         let who = Who::Key(from);
         let (Some(person), Some(peer)) = (self.roster.person(&who), self.roster.remote_peer(&who))
         else {
@@ -201,7 +201,13 @@ impl Chat {
     }
 
     /// Reports that the friend `by` stores a message for its receiver.
-    pub fn on_mail_held(&mut self, entry: u64, to: Public, by: Public, cx: &mut Cx<'_, Self>) {
+    pub fn on_mail_held(
+        &mut self,
+        entry: u64,
+        to: PublicKey,
+        by: PublicKey,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let Some(holder) = self.mail_outbox.open.get_mut(&(entry, to)) else {
             return;
         };
@@ -219,7 +225,7 @@ impl Chat {
 
     /// Reports that the mail service rejected a message because its outbox was full. The request is
     /// retried when the announcement timer next fires.
-    pub fn on_mail_rejected(&mut self, entry: u64, to: Public) {
+    pub fn on_mail_rejected(&mut self, entry: u64, to: PublicKey) {
         self.mail_outbox.open.remove(&(entry, to));
     }
 }

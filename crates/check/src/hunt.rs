@@ -39,7 +39,7 @@ use crate::gap::Gap;
 use crate::model::Model;
 use crate::script::Cue;
 use crate::search::{Aborted, Exploration, Limits};
-use crate::system::{Law, System};
+use crate::system::{Invariant, System};
 use conclusion::conclude;
 use explorer::Explorer;
 pub use options::Hunt;
@@ -68,8 +68,8 @@ const MAX_STATES: usize = 1_500_000;
 pub fn hunt<'l, S: System>(
     system: &S,
     options: &Hunt,
-    always: Law<'l, S>,
-    at_rest: Option<Law<'l, S>>,
+    always: Invariant<'l, S>,
+    at_rest: Option<Invariant<'l, S>>,
     should_continue: &mut dyn FnMut(u64) -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     let mut runner = Runner::new(system, options, always, at_rest);
@@ -84,7 +84,7 @@ pub(crate) fn probe<S: System>(
     system: &S,
     model: Model,
     limits: &Limits,
-    always: Law<'_, S>,
+    always: Invariant<'_, S>,
     should_continue: &mut dyn FnMut() -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     const STEPS: u64 = 5000;
@@ -116,8 +116,8 @@ pub fn follow<'l, S: System>(
     system: &S,
     options: &Hunt,
     cues: &[Cue],
-    always: Law<'l, S>,
-    at_rest: Option<Law<'l, S>>,
+    always: Invariant<'l, S>,
+    at_rest: Option<Invariant<'l, S>>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     let mut runner = Runner::new(system, options, always, at_rest);
     let mut skipped = Vec::new();

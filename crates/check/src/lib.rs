@@ -1,10 +1,10 @@
 //! A bounded model checker: searches the event orders of a small system for a counterexample to an
 //! invariant.
 //!
-//! In this crate's names, `Law` is an invariant and `says` the text of its violation, `Surprise` is
-//! an injected fault, an `ask` is a request from a peer's application, and `told` holds the events
-//! that a peer emits to it. A system is *at rest* (quiescent) when no message is in flight and no
-//! timer changes its state. An *at-rest invariant* has to hold only then.
+//! In this crate's names, `says` is the text of a violation, an `ask` is a request from a peer's
+//! application, and `told` holds the events that a peer emits to it. A system is *at rest*
+//! (quiescent) when no message is in flight and no timer changes its state. An *at-rest invariant*
+//! has to hold only then.
 //!
 //! A simulation samples one execution. A system of a few peers has few enough states to explore
 //! them all, which finds the bug that needs two messages to interleave in one particular way.
@@ -93,4 +93,4 @@ pub use native::Native;
 pub use partition::Partitions;
 pub use path::Moment;
 pub use search::{Broken, Failed, Limits, Report, check, explore, explore_under};
-pub use system::{Event, Outcome, Surprise, System, View};
+pub use system::{Event, InjectedFault, Outcome, Surprise, System, View};

@@ -11,7 +11,7 @@ use core::time::Duration;
 use std::hash::DefaultHasher;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use peerglass_core::{Acquaintances, Cx, Effect, Key, Known, Peer, Protocol, Rng, Saved, Time};
+use peerglass_core::{Cx, Effect, Key, Known, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 
 use crate::gap::{Gap, Gaps};
 use crate::system::{Event, Outcome, System};
@@ -166,7 +166,7 @@ impl<P: Protocol> Place<'_, P> {
         let mut outputs = peerglass_core::Outcome::default();
         let mut rng = Rng::new(self.dice);
         let keys = Keys::default();
-        let known = Acquaintances::Known(&keys);
+        let known = PeerKeys::Known(&keys);
         let mut cx = Cx::new(
             self.now,
             self.me,

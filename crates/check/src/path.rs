@@ -1,7 +1,7 @@
 //! [`Moment`]: one event of a run that the checker found.
 
 use crate::script::Act;
-use crate::system::{Surprise, System};
+use crate::system::{InjectedFault, System};
 
 /// The partition changes and waits in a run, each with the number of events that precede it.
 #[doc(hidden)]
@@ -46,7 +46,7 @@ pub struct Moment<S: System> {
     /// The event.
     pub what: What<S>,
     /// The kind of fault, if the event was one.
-    pub surprise: Option<Surprise>,
+    pub surprise: Option<InjectedFault>,
     /// The peer's state before the event, or `None` if it had none.
     pub before: Option<S::State>,
     /// The peer's state after the event.

@@ -16,11 +16,14 @@ use crate::hunt;
 use crate::model::Model;
 use crate::path::Trace;
 use crate::row::{Fingerprint, Packed, Row};
-pub use crate::system::Law;
-use crate::system::{Surprise, System, View};
+pub use crate::system::Invariant;
+use crate::system::{InjectedFault, System, View};
 use crate::world::{Action, World};
 use graph::Edge;
 pub use report::{Aborted, Broken, Exploration, Failed, Injected, Report};
+
+// Released names.
+pub use {Invariant as Law, Invariants as Laws};
 
 /// The bounds of a search.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +31,7 @@ pub struct Limits {
     /// The fault budget: the maximum number of faults in one run.
     pub surprises: u32,
     /// The kinds of faults to inject.
-    pub kinds: Vec<Surprise>,
+    pub kinds: Vec<InjectedFault>,
     /// The maximum number of states to visit. Each takes about 200 bytes.
     pub states: usize,
     /// The maximum number of events in one run, including the peers' starts. This bounds protocols
@@ -40,7 +43,7 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             surprises: 2,
-            kinds: Surprise::ALL.into(),
+            kinds: InjectedFault::ALL.into(),
             states: 2_000_000,
             events: u32::MAX,
         }
@@ -49,7 +52,7 @@ impl Default for Limits {
 
 /// The invariants to check. Each is a function of the peers that describes a violation, or returns
 /// `None`.
-pub struct Laws<'a, S: System, E> {
+pub struct Invariants<'a, S: System, E> {
     /// Must hold in every state.
     #[allow(
         clippy::type_complexity,
@@ -98,14 +101,14 @@ struct Visited {
 pub fn check<S: System>(
     system: &S,
     limits: &Limits,
-    laws: Laws<'_, S, S::Error>,
+    invariants: Invariants<'_, S, S::Error>,
     should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Report<S>, Failed<S>> {
     let explored = explore(
         system,
         limits,
-        laws.always,
-        Some(laws.at_rest),
+        invariants.always,
+        Some(invariants.at_rest),
         should_continue,
     );
     let mut explored = explored.map_err(|aborted| aborted.failed)?;
@@ -116,8 +119,8 @@ pub fn check<S: System>(
 }
 
 /// Searches the runs of `system` within `limits` for one that violates `always` or `at_rest` (see
-/// [`Laws`]). `should_continue` is called periodically with the number of states, and stops the
-/// search by returning `false`.
+/// [`Invariants`]). `should_continue` is called periodically with the number of states, and stops
+/// the search by returning `false`.
 ///
 /// # Errors
 ///
@@ -125,8 +128,8 @@ pub fn check<S: System>(
 pub fn explore<'l, S: System>(
     system: &S,
     limits: &Limits,
-    always: Law<'l, S>,
-    at_rest: Option<Law<'l, S>>,
+    always: Invariant<'l, S>,
+    at_rest: Option<Invariant<'l, S>>,
     should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     explore_under(
@@ -148,8 +151,8 @@ pub fn explore_under<'l, S: System>(
     system: &S,
     model: Model,
     limits: &Limits,
-    always: Law<'l, S>,
-    at_rest: Option<Law<'l, S>>,
+    always: Invariant<'l, S>,
+    at_rest: Option<Invariant<'l, S>>,
     should_continue: &mut dyn FnMut(usize) -> Result<bool, S::Error>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     let mut search = Search {
@@ -227,8 +230,8 @@ struct Search<'s, 'l, S: System> {
     model: Model,
     /// The result of the random runs, once they have been made.
     probed: Option<Result<Exploration<S>, Aborted<S>>>,
-    always: Law<'l, S>,
-    at_rest: Option<Law<'l, S>>,
+    always: Invariant<'l, S>,
+    at_rest: Option<Invariant<'l, S>>,
 }
 
 impl<S: System> Search<'_, '_, S> {
@@ -274,9 +277,9 @@ impl<S: System> Search<'_, '_, S> {
         let script = cues::of_trace(self.world.system, &trace);
         let report = Report {
             is_complete: is_closed && !self.is_cut && gaps.is_empty(),
-            broken: violation.map(|(says, surprises)| Broken {
+            broken: violation.map(|(says, faults)| Broken {
                 says,
-                surprises,
+                surprises: faults,
                 path: trace.path,
             }),
             states: self.nodes.len() - self.revisits,

@@ -9,6 +9,9 @@ use core::time::Duration;
 use crate::audit::Auditor;
 use crate::gap::Gaps;
 
+// Released names.
+pub use {InjectedFault as Surprise, Invariant as Law};
+
 /// A small set of peers and their handlers. Every handler must be a pure function of its arguments:
 /// the checker calls it once for each distinct input and caches the result.
 pub trait System {
@@ -230,14 +233,12 @@ pub struct View<'a, S: System + ?Sized> {
 }
 
 /// An invariant: a function of the peers that describes a violation, or returns `None`.
-#[doc(alias = "invariant")]
-pub type Law<'a, S> =
+pub type Invariant<'a, S> =
     &'a mut dyn FnMut(&[View<'_, S>]) -> Result<Option<String>, <S as System>::Error>;
 
 /// A fault that the model checker injects into the network or a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[doc(alias = "fault")]
-pub enum Surprise {
+pub enum InjectedFault {
     /// A message is lost.
     Lost,
     /// A message is duplicated: it arrives, and a copy stays in flight.
@@ -248,17 +249,17 @@ pub enum Surprise {
     Early,
 }
 
-impl Surprise {
+impl InjectedFault {
     pub(crate) const ALL: [Self; 4] = [Self::Lost, Self::Copied, Self::Crash, Self::Early];
 
     /// Returns the fault's name, such as `lost`.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
-            Surprise::Lost => "lost",
-            Surprise::Copied => "copied",
-            Surprise::Crash => "crash",
-            Surprise::Early => "early",
+            InjectedFault::Lost => "lost",
+            InjectedFault::Copied => "copied",
+            InjectedFault::Crash => "crash",
+            InjectedFault::Early => "early",
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::local::Local;
 use crate::model::Model;
 use crate::partition::{MAX_PEERS, Partition, Partitions};
 use crate::row::Row;
-use crate::system::{Event, Law, Outcome, Surprise, System, View};
+use crate::system::{Event, InjectedFault, Invariant, Outcome, System, View};
 use crate::timers::Timers;
 use interner::Interner;
 use log::Key;
@@ -88,12 +88,12 @@ pub(crate) enum Action {
 }
 
 impl Action {
-    pub(crate) fn fault(self) -> Option<Surprise> {
+    pub(crate) fn fault(self) -> Option<InjectedFault> {
         match self {
-            Action::Deliver { copy: true, .. } => Some(Surprise::Copied),
-            Action::Lose { .. } => Some(Surprise::Lost),
-            Action::Fire { early: true, .. } => Some(Surprise::Early),
-            Action::Crash { .. } => Some(Surprise::Crash),
+            Action::Deliver { copy: true, .. } => Some(InjectedFault::Copied),
+            Action::Lose { .. } => Some(InjectedFault::Lost),
+            Action::Fire { early: true, .. } => Some(InjectedFault::Early),
+            Action::Crash { .. } => Some(InjectedFault::Crash),
             _ => None,
         }
     }
@@ -304,7 +304,7 @@ impl<'s, S: System> World<'s, S> {
     pub(crate) fn evaluate(
         &self,
         row: &Row,
-        always: Law<'_, S>,
+        always: Invariant<'_, S>,
     ) -> Result<Option<String>, S::Error> {
         let views = self.views(row);
         let asked = |peer: usize| self.local(row.peers[peer]).asked;
@@ -371,7 +371,7 @@ impl<'s, S: System> World<'s, S> {
 
     /// Returns the enabled events, including faults of the kinds in `faults`. A packet that
     /// crosses the partition is dropped before any other event.
-    pub(crate) fn actions(&self, row: &Row, faults: &[Surprise]) -> Vec<Action> {
+    pub(crate) fn actions(&self, row: &Row, faults: &[InjectedFault]) -> Vec<Action> {
         match self.crossing(row).next() {
             Some(packet) => vec![Action::Drop { packet }],
             None => self.defer_restarts(row, self.options(row, faults)),
@@ -379,7 +379,7 @@ impl<'s, S: System> World<'s, S> {
     }
 
     /// Returns the events that would be enabled if the partition had nothing to drop.
-    fn options(&self, row: &Row, faults: &[Surprise]) -> Vec<Action> {
+    fn options(&self, row: &Row, faults: &[InjectedFault]) -> Vec<Action> {
         let mut all = Vec::with_capacity(3 * (row.packets.len() + row.peers.len()));
         let may = |fault| faults.contains(&fault);
         let mut last = None;
@@ -400,10 +400,10 @@ impl<'s, S: System> World<'s, S> {
                 copy: false,
             });
             let may = |fault| may(fault) && self.packet(packet).can_fail();
-            if may(Surprise::Copied) {
+            if may(InjectedFault::Copied) {
                 all.push(Action::Deliver { packet, copy: true });
             }
-            if may(Surprise::Lost) {
+            if may(InjectedFault::Lost) {
                 all.push(Action::Lose { packet });
             }
         }
@@ -425,11 +425,11 @@ impl<'s, S: System> World<'s, S> {
             if asks > 0 {
                 all.push(Action::Ask { peer });
             }
-            if !early || may(Surprise::Early) {
+            if !early || may(InjectedFault::Early) {
                 let timers = local.timers.enabled();
                 all.extend(timers.map(|timer| Action::Fire { peer, timer, early }));
             }
-            if may(Surprise::Crash) {
+            if may(InjectedFault::Crash) {
                 all.push(Action::Crash { peer });
             }
         }

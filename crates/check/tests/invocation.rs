@@ -56,14 +56,18 @@ impl System for Counting {
 #[test]
 fn every_order_of_asks_is_a_state_of_its_own() {
     let mut orders = BTreeSet::new();
-    let mut law = |peers: &[View<'_, Counting>]| {
+    let mut invariant = |peers: &[View<'_, Counting>]| {
         let places = peers.iter().map(|peer| peer.told.first().copied());
         orders.extend(places.collect::<Option<Vec<_>>>());
         Ok(None)
     };
-    let explored = explore(&Counting, &Limits::default(), &mut law, None, &mut |_| {
-        Ok(true)
-    });
+    let explored = explore(
+        &Counting,
+        &Limits::default(),
+        &mut invariant,
+        None,
+        &mut |_| Ok(true),
+    );
     assert!(explored.is_ok());
     let all = [
         [0, 1, 2],

@@ -6,7 +6,9 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_check::hunt::{Hunt, follow, hunt};
-use peerglass_check::{Event, Gap, Limits, Model, Outcome, Surprise, System, View, explore_under};
+use peerglass_check::{
+    Event, Gap, InjectedFault, Limits, Model, Outcome, System, View, explore_under,
+};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
@@ -80,8 +82,8 @@ fn options(model: Model, faults: u32) -> Hunt {
     options
 }
 
-/// Returns what the checker's laws see: in all states, and in those at rest.
-fn searched(script: &Script, model: Model, surprises: u32) -> [BTreeSet<Seen>; 2] {
+/// Returns what the checker's invariants see: in all states, and in those at rest.
+fn searched(script: &Script, model: Model, faults: u32) -> [BTreeSet<Seen>; 2] {
     let mut always = BTreeSet::new();
     let mut at_rest = BTreeSet::new();
     let note = |set: &mut BTreeSet<Seen>, views: &[View<'_, Script>]| {
@@ -89,7 +91,7 @@ fn searched(script: &Script, model: Model, surprises: u32) -> [BTreeSet<Seen>; 2
         Ok(None)
     };
     let limits = Limits {
-        surprises,
+        surprises: faults,
         ..Limits::default()
     };
     let explored = explore_under(
@@ -159,7 +161,7 @@ impl Run {
     }
 }
 
-fn enumerated(script: &Script, model: Model, surprises: u32) -> [BTreeSet<Seen>; 2] {
+fn enumerated(script: &Script, model: Model, faults: u32) -> [BTreeSet<Seen>; 2] {
     let first = Run {
         peers: vec![(true, Vec::new()); PEERS],
         in_flight: script.0.clone(),
@@ -167,7 +169,7 @@ fn enumerated(script: &Script, model: Model, surprises: u32) -> [BTreeSet<Seen>;
     let mut open = vec![(0, first)];
     let mut cheapest = BTreeMap::new();
     while let Some((cost, run)) = open.pop() {
-        if cost <= surprises && cheapest.get(&run).is_none_or(|known| cost < *known) {
+        if cost <= faults && cheapest.get(&run).is_none_or(|known| cost < *known) {
             open.extend(
                 run.next(model)
                     .into_iter()
@@ -198,11 +200,11 @@ proptest! {
         sent in vec((0..2usize, 0..PEERS, 0..3u8), 1..5),
         fifo: bool,
         permanent: bool,
-        surprises in 0..3u32,
+        faults in 0..3u32,
     ) {
         let script = Script(sent);
         let model = model(fifo, permanent);
-        prop_assert_eq!(searched(&script, model, surprises), enumerated(&script, model, surprises));
+        prop_assert_eq!(searched(&script, model, faults), enumerated(&script, model, faults));
     }
 
     #[test]
@@ -248,13 +250,13 @@ proptest! {
         let model = model(fifo, permanent);
         let [all, _] = enumerated(&script, model, 1);
         let goal = all.iter().nth(index.index(all.len())).unwrap();
-        let law = &mut |views: &[View<'_, Script>]| Ok((seen(views) == *goal).then(String::new));
+        let invariant = &mut |views: &[View<'_, Script>]| Ok((seen(views) == *goal).then(String::new));
         let options = options(model, 1);
-        let shortest = explore_under(&script, model, &Limits::default(), law, None, &mut |_| Ok(true));
-        let shrunk = hunt(&script, &options, law, None, &mut |runs| Ok(runs < 50_000));
+        let shortest = explore_under(&script, model, &Limits::default(), invariant, None, &mut |_| Ok(true));
+        let shrunk = hunt(&script, &options, invariant, None, &mut |runs| Ok(runs < 50_000));
         let mut lengths = Vec::new();
         for found in [shortest.unwrap(), shrunk.unwrap()] {
-            let again = follow(&script, &options, &found.script, law, None).unwrap();
+            let again = follow(&script, &options, &found.script, invariant, None).unwrap();
             prop_assert!(again.skipped.is_empty());
             let [found, again] = [found, again].map(|it| it.report.broken.unwrap());
             prop_assert_eq!(format!("{found:?}"), format!("{again:?}"));
@@ -275,15 +277,20 @@ fn two_fifo_links_interleave_in_binomially_many_ways() {
 #[test]
 fn too_many_equal_messages_on_a_fifo_link_are_a_gap() {
     let limits = Limits {
-        kinds: vec![Surprise::Lost],
+        kinds: vec![InjectedFault::Lost],
         ..Limits::default()
     };
     let has_gap = |count| {
         let script = Script(vec![(0, 1, 0); count]);
-        let law = &mut |_: &[View<'_, Script>]| Ok(None);
-        let explored = explore_under(&script, model(true, false), &limits, law, None, &mut |_| {
-            Ok(true)
-        });
+        let invariant = &mut |_: &[View<'_, Script>]| Ok(None);
+        let explored = explore_under(
+            &script,
+            model(true, false),
+            &limits,
+            invariant,
+            None,
+            &mut |_| Ok(true),
+        );
         explored
             .expect("nothing fails")
             .gaps

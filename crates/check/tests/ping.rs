@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use peerglass_check::native::ReadsClock;
-use peerglass_check::search::Laws;
-use peerglass_check::{Gap, Gaps, Limits, Native, Report, Surprise, View, check, explore};
+use peerglass_check::search::Invariants;
+use peerglass_check::{Gap, Gaps, InjectedFault, Limits, Native, Report, View, check, explore};
 use peerglass_core::{Cx, Describe, Peer, Protocol};
 
 /// A planted bug, or a behaviour that causes a gap.
@@ -159,21 +159,25 @@ fn emitted_at_all(peers: &[View<'_, Pings>]) -> Result<Option<String>, ReadsCloc
         .then(|| "p0 was never told".to_owned()))
 }
 
-fn search(bug: Bug, surprises: u32, kinds: &[Surprise]) -> Report<Pings> {
+fn search(bug: Bug, faults: u32, kinds: &[InjectedFault]) -> Report<Pings> {
     let limits = Limits {
-        surprises,
+        surprises: faults,
         kinds: kinds.to_vec(),
         ..Limits::default()
     };
-    let laws = Laws {
+    let invariants = Invariants {
         always: &mut emitted_once,
         at_rest: &mut emitted_at_all,
     };
-    let report = check(&with(bug), &limits, laws, &mut |_| Ok(true));
+    let report = check(&with(bug), &limits, invariants, &mut |_| Ok(true));
     report.expect("it does not look at its clock")
 }
 
-const NETWORK: [Surprise; 3] = [Surprise::Lost, Surprise::Copied, Surprise::Early];
+const NETWORK: [InjectedFault; 3] = [
+    InjectedFault::Lost,
+    InjectedFault::Copied,
+    InjectedFault::Early,
+];
 
 #[test]
 fn retries_tolerate_two_network_faults() {
@@ -196,12 +200,12 @@ fn a_client_that_takes_any_answer_emits_twice_after_one_duplicate() {
     // Two starts, the ask, the ping, the answer and its copy.
     assert_eq!(broken.path.len(), 6, "{:#?}", broken.path);
     let copied = broken.path.iter().filter_map(|moment| moment.surprise);
-    assert_eq!(copied.collect::<Vec<_>>(), [Surprise::Copied]);
+    assert_eq!(copied.collect::<Vec<_>>(), [InjectedFault::Copied]);
 }
 
 #[test]
 fn a_client_that_never_retries_waits_for_ever_after_one_loss() {
-    let broken = search(Bug::NeverRetries, 3, &[Surprise::Lost])
+    let broken = search(Bug::NeverRetries, 3, &[InjectedFault::Lost])
         .broken
         .expect("a broken law");
     assert_eq!(broken.says, "p0 was never told");
@@ -222,11 +226,11 @@ fn a_search_stops_at_its_limit_and_says_what_it_covered() {
         states: 30,
         ..Limits::default()
     };
-    let laws = Laws {
+    let invariants = Invariants {
         always: &mut |_| Ok(None),
         at_rest: &mut |_| Ok(None),
     };
-    let report = check(&with(Bug::None), &limits, laws, &mut |_| Ok(true));
+    let report = check(&with(Bug::None), &limits, invariants, &mut |_| Ok(true));
     let report = report.expect("it does not look at its clock");
     assert_eq!(report.states, 30);
     assert!(!report.is_complete);
@@ -238,11 +242,11 @@ fn runs_can_be_kept_short() {
         events: 4,
         ..Limits::default()
     };
-    let laws = Laws {
+    let invariants = Invariants {
         always: &mut emitted_once,
         at_rest: &mut |_| Ok(None),
     };
-    let report = check(&with(Bug::TakesAny), &limits, laws, &mut |_| Ok(true));
+    let report = check(&with(Bug::TakesAny), &limits, invariants, &mut |_| Ok(true));
     let report = report.expect("it does not look at its clock");
     // Two starts, the ask and the ping: the answer would be the fifth.
     assert!(report.broken.is_none() && !report.is_complete);
@@ -251,7 +255,7 @@ fn runs_can_be_kept_short() {
 
 #[test]
 fn retrying_for_ever_after_a_lost_answer_violates_the_at_rest_invariant() {
-    let report = search(Bug::AnswersOnce, 1, &[Surprise::Lost]);
+    let report = search(Bug::AnswersOnce, 1, &[InjectedFault::Lost]);
     let broken = report.broken.expect("a livelock");
     assert_eq!(broken.says, "p0 was never told");
     // Two starts, the ask, the ping, the lost answer; then the cycle of timer and ping.

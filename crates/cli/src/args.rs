@@ -11,7 +11,7 @@ use clap::{Args, ValueEnum, value_parser};
 use peerglass_files::internal::check_address;
 use peerglass_lab::experiment::Shard;
 use peerglass_lab::hunt::FaultKind;
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_lab::units::Span;
 use peerglass_net::chat::Invitation;
 use peerglass_trace::export::Format;
@@ -284,8 +284,8 @@ pub(crate) struct SimArgs {
     /// Check invariants, and stop at the first violation and explain it. LAWS is a comma-separated
     /// list of their names, which docs/reference/checking.md has for each protocol. Default: all
     #[arg(long, value_name = "LAWS", num_args = 0..=1, default_missing_value = "all")]
-    #[arg(value_parser = peerglass_catalog::laws)]
-    pub(crate) check: Option<Laws>,
+    #[arg(value_parser = peerglass_catalog::invariants)]
+    pub(crate) check: Option<Invariants>,
     /// Run on real peers, over local sockets and in real time. With --out, write their records to
     /// that file as JSON Lines
     #[arg(long, conflicts_with_all = ["capture", "check", "force", "threads"])]
@@ -355,12 +355,12 @@ pub(crate) struct HuntArgs {
     /// Invariants to check: a comma-separated list of their names, which
     /// docs/reference/checking.md has for each protocol
     #[arg(long, value_name = "LAWS", default_value = "all")]
-    #[arg(value_parser = peerglass_catalog::laws)]
-    pub(crate) check: Laws,
+    #[arg(value_parser = peerglass_catalog::invariants)]
+    pub(crate) check: Invariants,
     /// Number of seeds to run in parallel. Default: the number of processors
     #[arg(long, value_name = "N", value_parser = value_parser!(u16).range(1..=1024))]
     pub(crate) threads: Option<u16>,
-    /// Run all seeds and list each that violates a law; only the first is shrunk
+    /// Run all seeds and list each that violates an invariant; only the first is shrunk
     #[arg(long)]
     pub(crate) keep_going: bool,
     /// Maximum number of runs spent on shrinking; 0 writes the failing case as found

@@ -26,9 +26,9 @@
 //! - The *data directory* holds a node's key, block store and list of shares. The *daemon* is a
 //!   node that serves it in the background. With `--anywhere`, a node reaches beyond the LAN
 //!   through the public IPFS DHT and its relays.
-//! - A *scenario* describes a simulation: its peers, network, workload and faults. A *law* is an
-//!   invariant. A *hunt* runs a scenario with random faults to find a violation, and a *case* is a
-//!   counterexample that is saved as a file.
+//! - A *scenario* describes a simulation: its peers, network, workload and faults. A *hunt* runs a
+//!   scenario with random faults to find a violation, and a *case* is a counterexample that is
+//!   saved as a file.
 //! - A *run* is one execution, simulated or real. Its trace consists of numbered *records* (rows).
 //!   An *operation* is one task of a peer, such as a lookup, and its *steps* are the records of the
 //!   protocol's decisions. A *partial* run has only the records that a time window or a filter

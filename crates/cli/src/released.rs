@@ -184,9 +184,9 @@ fn every_value_of_a_released_version_is_understood() {
     for format in ["graphml", "gexf", "dot", "json", "node-link"] {
         understood(&format!("topology run --as {format} --at 30s"));
     }
-    for laws in ["conservation,silence,panic", "tables,blocks,values", "all"] {
-        understood(&format!("sim s.toml --check {laws}"));
-        understood(&format!("hunt s.toml --check {laws} --seeds 0..100"));
+    for invariants in ["conservation,silence,panic", "tables,blocks,values", "all"] {
+        understood(&format!("sim s.toml --check {invariants}"));
+        understood(&format!("hunt s.toml --check {invariants} --seeds 0..100"));
     }
     for line in [
         "sim s.toml --check",

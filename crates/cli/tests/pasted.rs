@@ -5,11 +5,11 @@ use std::str::FromStr;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use peerglass_net::carriers::WebSocket;
-use peerglass_net::carriers::covert::Covert;
 use peerglass_net::chat::Invitation;
 use peerglass_net::connect::Target;
 use peerglass_net::credits::AccessTicket;
+use peerglass_net::transports::WebSocket;
+use peerglass_net::transports::covert::Covert;
 use peerglass_net::{Card, World};
 use peerglass_node::Ticket;
 use peerglass_offers::Code;

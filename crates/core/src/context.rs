@@ -27,13 +27,16 @@ use crate::describe::Step;
 use crate::effect::Told;
 use crate::{Effect, Key, KeySeed, Name, Operation, Peer, Protocol, Rng, Save, Sink, Time};
 
+// A released name.
+pub use PeerKeys as Acquaintances;
+
 /// A handler's context: the clock, configuration, peer table and RNG, and a sink for its effects.
 pub struct Cx<'a, P: Protocol> {
     now: Time,
     has_read_clock: Cell<bool>,
     me: Peer,
     config: &'a P::Config,
-    acquaintances: Acquaintances<'a>,
+    peer_keys: PeerKeys<'a>,
     rng: &'a mut Rng,
     sink: &'a mut (dyn Sink<P> + 'a),
 }
@@ -44,7 +47,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
         now: Time,
         me: Peer,
         config: &'a P::Config,
-        acquaintances: Acquaintances<'a>,
+        peer_keys: PeerKeys<'a>,
         rng: &'a mut Rng,
         sink: &'a mut (dyn Sink<P> + 'a),
     ) -> Self {
@@ -53,7 +56,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
             has_read_clock: Cell::new(false),
             me,
             config,
-            acquaintances,
+            peer_keys,
             rng,
             sink,
         }
@@ -89,21 +92,21 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// Returns the position of `peer` in the key space.
     #[must_use]
     pub fn key(&self, peer: Peer) -> Key {
-        self.acquaintances.key(peer)
+        self.peer_keys.key(peer)
     }
 
     /// Returns the address group (IP prefix or network) of `peer`. Routing tables limit the number
     /// of peers from one group.
     #[must_use]
     pub fn group(&self, peer: Peer) -> Group {
-        self.acquaintances.group(peer)
+        self.peer_keys.group(peer)
     }
 
     /// Returns the peer table, for algorithms that have no context because they are not protocols,
     /// such as a routing table or a lookup.
     #[must_use]
-    pub fn acquaintances(&self) -> Acquaintances<'a> {
-        self.acquaintances
+    pub fn acquaintances(&self) -> PeerKeys<'a> {
+        self.peer_keys
     }
 
     /// Returns the random number generator (RNG) for this handler call.
@@ -219,7 +222,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
             has_read_clock: self.has_read_clock.clone(),
             me: self.me,
             config: P::config(self.config),
-            acquaintances: self.acquaintances,
+            peer_keys: self.peer_keys,
             rng: self.rng,
             sink: &mut child_sink,
         };
@@ -298,7 +301,7 @@ impl<C: Protocol, P: Compose<C>> Sink<C> for ChildSink<'_, P, C> {
 /// The peer table: information about other peers, by handle.
 #[derive(Clone, Copy)]
 #[doc(alias = "PeerTable")]
-pub enum Acquaintances<'a> {
+pub enum PeerKeys<'a> {
     /// Keys are computed from handles by a mixing function. In the simulator this is faster than a
     /// table lookup that misses the cache.
     Derived(KeySeed),
@@ -306,11 +309,11 @@ pub enum Acquaintances<'a> {
     Known(&'a dyn Known),
 }
 
-impl Acquaintances<'_> {
+impl PeerKeys<'_> {
     /// Creates a table that derives each key from `seed` and the peer's handle, as in a simulation.
     #[must_use]
     pub const fn derived(seed: u64) -> Self {
-        Acquaintances::Derived(KeySeed::new(seed))
+        PeerKeys::Derived(KeySeed::new(seed))
     }
 
     /// Returns the position of `peer` in the key space.
@@ -318,8 +321,8 @@ impl Acquaintances<'_> {
     #[inline]
     pub fn key(&self, peer: Peer) -> Key {
         match self {
-            Acquaintances::Derived(seed) => seed.key(peer),
-            Acquaintances::Known(known) => known.key(peer),
+            PeerKeys::Derived(seed) => seed.key(peer),
+            PeerKeys::Known(known) => known.key(peer),
         }
     }
 
@@ -329,8 +332,8 @@ impl Acquaintances<'_> {
     #[inline]
     pub fn key_high(&self, peer: Peer) -> u64 {
         match self {
-            Acquaintances::Derived(seed) => seed.high(peer),
-            Acquaintances::Known(known) => known.key(peer).high(),
+            PeerKeys::Derived(seed) => seed.high(peer),
+            PeerKeys::Known(known) => known.key(peer).high(),
         }
     }
 
@@ -338,8 +341,8 @@ impl Acquaintances<'_> {
     #[must_use]
     pub fn group(&self, peer: Peer) -> Group {
         match self {
-            Acquaintances::Derived(_) => Group::NONE,
-            Acquaintances::Known(known) => known.group(peer),
+            PeerKeys::Derived(_) => Group::NONE,
+            PeerKeys::Known(known) => known.group(peer),
         }
     }
 }
@@ -482,7 +485,7 @@ mod tests {
             Time::ZERO,
             Peer(0),
             &(3, 5),
-            Acquaintances::derived(1),
+            PeerKeys::derived(1),
             &mut rng,
             &mut effects,
         );

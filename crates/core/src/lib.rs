@@ -26,7 +26,7 @@
 //! # Terms
 //!
 //! A protocol names a peer by a *handle*, an index that is local to its driver ([`Peer`]). The peer
-//! table ([`Acquaintances`]) maps handles to keys.
+//! table ([`PeerKeys`]) maps handles to keys.
 //!
 //! A driver can write a trace of a run, whose entries are *records*; the *replay viewer* animates
 //! it. A *step* is a trace event in which a protocol logs a decision. It belongs to an *operation*:
@@ -91,7 +91,7 @@ pub mod value;
 pub mod wire;
 
 pub use codec::{Codec, PacketView};
-pub use context::{Acquaintances, Compose, Cx, Group, Known};
+pub use context::{Acquaintances, Compose, Cx, Group, Known, PeerKeys};
 pub use describe::{Describe, Field, Fields};
 pub use effect::{Effect, Outcome, Sink, Told};
 pub use key::{Distance, Key, KeySeed};

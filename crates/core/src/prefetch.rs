@@ -5,7 +5,7 @@
 //! ([`Protocol::prefetch`]), so that the cache misses overlap. A plain read is less effective,
 //! because the processor soon stalls behind a pending load.
 
-use crate::{Acquaintances, Peer, Protocol};
+use crate::{Peer, PeerKeys, Protocol};
 
 /// The event that [`Protocol::prefetch`] prepares for.
 ///
@@ -19,7 +19,7 @@ pub enum Ahead<'a, P: Protocol> {
         /// The message that will be delivered.
         message: &'a P::Message,
         /// The peer table.
-        acquaintances: Acquaintances<'a>,
+        acquaintances: PeerKeys<'a>,
     },
     /// A timer, a command, or a peer that cannot be reached.
     Other,

@@ -36,7 +36,7 @@
 //! # A protocol in twenty lines
 //!
 //! ```
-//! use peerglass_core::{Cx, Describe, Effect, Peer, Protocol, Rng, Time, Acquaintances};
+//! use peerglass_core::{Cx, Describe, Effect, Peer, Protocol, Rng, Time, PeerKeys};
 //!
 //! /// Answers every ping with a pong.
 //! #[derive(Default)]
@@ -67,7 +67,7 @@
 //! // A `Vec` is a sink, so a protocol is tested by looking at its effects.
 //! let mut effects = Vec::new();
 //! let mut rng = Rng::new(1);
-//! let mut cx = Cx::new(Time::ZERO, Peer(0), &(), Acquaintances::derived(7), &mut rng, &mut effects);
+//! let mut cx = Cx::new(Time::ZERO, Peer(0), &(), PeerKeys::derived(7), &mut rng, &mut effects);
 //! Echo.on_message(Peer(1), Message::Ping, &mut cx);
 //! assert!(matches!(effects[..], [Effect::Send { to: Peer(1), message: Message::Pong }]));
 //! ```

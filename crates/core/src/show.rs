@@ -20,7 +20,7 @@
 //! [`plot`](Show::plot), draw the textbook diagram of an algorithm.
 //!
 //! ```
-//! use peerglass_core::{Acquaintances, Peer, Show, Shown, Time};
+//! use peerglass_core::{PeerKeys, Peer, Show, Shown, Time};
 //!
 //! let mut shown = Shown::default();
 //! let mut changes = |term: u64| {
@@ -29,7 +29,7 @@
 //!         show.role("role", "follower");
 //!         show.value("term", term);
 //!     };
-//!     shown.update(Time::ZERO, Peer(0), Acquaintances::derived(1), fields, |_| count += 1);
+//!     shown.update(Time::ZERO, Peer(0), PeerKeys::derived(1), fields, |_| count += 1);
 //!     count
 //! };
 //! assert_eq!([changes(1), changes(1), changes(2)], [2, 0, 1]);
@@ -44,7 +44,7 @@ use core::time::Duration;
 
 use crate::describe::Step;
 use crate::value::ValueRef;
-use crate::{Acquaintances, Fields, Key, Operation, Peer, Time, ToValue, Told, Value, prefetch};
+use crate::{Fields, Key, Operation, Peer, PeerKeys, Time, ToValue, Told, Value, prefetch};
 use entries::Entries;
 
 /// The reserved operation of the steps that record state.
@@ -64,7 +64,7 @@ const KEY: [&str; 2] = ["field", "part"];
 pub struct Show<'a> {
     now: Time,
     me: Peer,
-    acquaintances: Acquaintances<'a>,
+    peer_keys: PeerKeys<'a>,
     entries: &'a mut Entries,
     groups: &'a mut Vec<Group>,
     listing: Listing,
@@ -82,7 +82,7 @@ impl Show<'_> {
     /// Returns the position of `peer` in the key space.
     #[must_use]
     pub fn key(&self, peer: Peer) -> Key {
-        self.acquaintances.key(peer)
+        self.peer_keys.key(peer)
     }
 
     /// Shows a word from a small set, which gives the peer its colour.
@@ -151,9 +151,9 @@ impl Show<'_> {
         }
     }
 
-    /// Calls `fields` only if `source`, the state that they are computed from, differs from the last
-    /// call's; otherwise they stay as they were. This keeps a large table that rarely changes from
-    /// being listed after every handler. `name` is unique among the calls of this method.
+    /// Calls `fields` only if `source`, the state that they are computed from, differs from the
+    /// last call's; otherwise they stay as they were. This keeps a large table that rarely changes
+    /// from being listed after every handler. `name` is unique among the calls of this method.
     pub fn when_changed(
         &mut self,
         name: &'static str,
@@ -164,7 +164,7 @@ impl Show<'_> {
         let group = Group::named(self.groups, name);
         if group.source != source {
             group.shown.entries.prefetch();
-            let mut show = group.shown.begin(self.now, self.me, self.acquaintances);
+            let mut show = group.shown.begin(self.now, self.me, self.peer_keys);
             show.checks = core::mem::take(&mut self.checks);
             fields(&mut show);
             self.checks = show.checks;
@@ -227,11 +227,11 @@ impl Shown {
         &mut self,
         now: Time,
         me: Peer,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         show: impl FnOnce(&mut Show<'_>),
         mut record: impl FnMut(Told),
     ) {
-        let mut fields = self.begin(now, me, acquaintances);
+        let mut fields = self.begin(now, me, peer_keys);
         show(&mut fields);
         let listing = fields.listing;
         let operation = STATE;
@@ -245,11 +245,11 @@ impl Shown {
     }
 
     #[inline]
-    fn begin<'a>(&'a mut self, now: Time, me: Peer, acquaintances: Acquaintances<'a>) -> Show<'a> {
+    fn begin<'a>(&'a mut self, now: Time, me: Peer, peer_keys: PeerKeys<'a>) -> Show<'a> {
         Show {
             now,
             me,
-            acquaintances,
+            peer_keys,
             entries: &mut self.entries,
             groups: &mut self.groups,
             listing: Listing::default(),
@@ -324,7 +324,7 @@ mod tests {
     fn update(shown: &mut Shown, second: u64, show: impl FnOnce(&mut Show<'_>)) -> Vec<String> {
         let now = Time::ZERO + Duration::from_secs(second);
         let mut steps = Vec::new();
-        shown.update(now, Peer(0), Acquaintances::derived(1), show, |recorded| {
+        shown.update(now, Peer(0), PeerKeys::derived(1), show, |recorded| {
             let values = recorded.step.fields.iter();
             let values = values.map(|field| format!(" {}", field.value.to_value()));
             steps.push(format!(

@@ -6,11 +6,11 @@
 
 use std::time::Instant;
 
-use peerglass_core::{Acquaintances, Cx, Effect, Key, Peer, Protocol, Rng, Sink, Time};
+use peerglass_core::{Cx, Effect, Key, Peer, PeerKeys, Protocol, Rng, Sink, Time};
 use peerglass_kad::{Config, Kad, Message, Name, Request, Response, Target};
 
 const SEED: u64 = 3;
-const DERIVED: Acquaintances<'static> = Acquaintances::derived(SEED);
+const DERIVED: PeerKeys<'static> = PeerKeys::derived(SEED);
 const ROUNDS: u32 = 1_000_000;
 
 /// A sink that discards effects, like a simulator without a recorder.

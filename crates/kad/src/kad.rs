@@ -279,16 +279,16 @@ impl Protocol for Kad {
         let Ahead::Message {
             from,
             message,
-            acquaintances,
+            acquaintances: peer_keys,
         } = ahead
         else {
             return;
         };
-        self.table.prefetch_around(acquaintances.key_high(from));
+        self.table.prefetch_around(peer_keys.key_high(from));
         match message {
             Message::Request { request, .. } => {
                 if let Some(target) = request.target() {
-                    self.table.prefetch_towards(target.prefetch(acquaintances));
+                    self.table.prefetch_towards(target.prefetch(peer_keys));
                 }
             }
             Message::Response { response, .. } => {

@@ -8,11 +8,11 @@
 //! network. It is a sans-IO protocol in the sense of [`peerglass_core`], so the same code runs in
 //! the simulator and on the Internet.
 //!
-//! A `Peer` is a local *handle* for a peer, and `Acquaintances` maps handles to keys and address
-//! groups (an IP prefix or autonomous system). `key_high` returns a key's first 64 bits. The
-//! *driver* is the code that performs the I/O, and its `Directory` maps handles to peer ids and
-//! addresses. A *contact* is a peer in the routing table. A *step* (`cx.step`) is a trace record of
-//! an operation's progress; `cx.link_step` records one that changes the topology. *Amino* is the
+//! A `Peer` is a local *handle* for a peer, and `PeerKeys` maps handles to keys and address groups
+//! (an IP prefix or autonomous system). `key_high` returns a key's first 64 bits. The *driver* is
+//! the code that performs the I/O, and its `Directory` maps handles to peer ids and addresses. A
+//! *contact* is a peer in the routing table. A *step* (`cx.step`) is a trace record of an
+//! operation's progress; `cx.link_step` records one that changes the topology. *Amino* is the
 //! public IPFS DHT.
 //!
 //! An *operation* is a lookup and the work that follows it, and its `Job` says which kind it is. A
@@ -53,13 +53,13 @@
 //! # Example
 //!
 //! ```
-//! use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
+//! use peerglass_core::{PeerKeys, Cx, Effect, Peer, Protocol, Rng, Time};
 //! use peerglass_kad::{Config, Event, Kad, Message, Request, Response, Target};
 //!
 //! let config = Config::default();
 //! let mut kad = Kad::new(&config);
 //! let (mut rng, mut effects) = (Rng::new(1), Vec::new());
-//! let mut cx = Cx::new(Time::ZERO, Peer(0), &config, Acquaintances::derived(7), &mut rng, &mut effects);
+//! let mut cx = Cx::new(Time::ZERO, Peer(0), &config, PeerKeys::derived(7), &mut rng, &mut effects);
 //! kad.start(&mut cx);
 //! kad.join(&[Peer(1)], &mut cx);
 //!
@@ -73,7 +73,7 @@
 //!
 //! // The contact knows no other peer, so the network has two members.
 //! effects.clear();
-//! let mut cx = Cx::new(Time::from_millis(50), Peer(0), &config, Acquaintances::derived(7), &mut rng, &mut effects);
+//! let mut cx = Cx::new(Time::from_millis(50), Peer(0), &config, PeerKeys::derived(7), &mut rng, &mut effects);
 //! kad.on_message(Peer(1), Message::Response { id, response: Response::Nodes { closer: vec![] } }, &mut cx);
 //! assert!(effects.iter().any(|e| matches!(e, Effect::Event(event) if matches!(**event, Event::Joined { contacts: 1, .. }))));
 //! ```

@@ -18,7 +18,7 @@ use core::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use peerglass_core::value::Encoded;
-use peerglass_core::{Acquaintances, Key, Peer, ToValue, prefetch};
+use peerglass_core::{Key, Peer, PeerKeys, ToValue, prefetch};
 
 /// A byte string (the pre-image) and the key that it hashes to. Names are cheap to clone, and
 /// ordered by key.
@@ -121,17 +121,17 @@ pub enum Target {
 impl Target {
     /// Returns the target's position in the key space.
     #[must_use]
-    pub fn key(&self, acquaintances: Acquaintances<'_>) -> Key {
+    pub fn key(&self, peer_keys: PeerKeys<'_>) -> Key {
         match self {
-            Target::Peer(peer) => acquaintances.key(*peer),
+            Target::Peer(peer) => peer_keys.key(*peer),
             Target::Name(name) => name.key(),
         }
     }
 
     /// Prefetches the target and returns the first 64 bits of its key.
-    pub(crate) fn prefetch(&self, acquaintances: Acquaintances<'_>) -> u64 {
+    pub(crate) fn prefetch(&self, peer_keys: PeerKeys<'_>) -> u64 {
         match self {
-            Target::Peer(peer) => acquaintances.key_high(*peer),
+            Target::Peer(peer) => peer_keys.key_high(*peer),
             Target::Name(name) => {
                 prefetch(&*name.inner);
                 name.high

@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 
 use peerglass_core::describe::Step;
-use peerglass_core::{Acquaintances, Cx, Key, Operation, Peer, Time};
+use peerglass_core::{Cx, Key, Operation, Peer, PeerKeys, Time};
 use smallvec::SmallVec;
 
 use crate::Target;
@@ -127,12 +127,12 @@ impl Kad {
     /// (`entry_peers`) if no contact responds.
     pub(crate) fn seed(&mut self, running: &mut Running, cx: &mut Cx<'_, Self>) {
         let config = cx.config();
-        let acquaintances = cx.acquaintances();
+        let peer_keys = cx.acquaintances();
         let me = cx.me();
         let shape = running.search.shape();
         let mut seeds = Vec::with_capacity(shape.k);
         self.table
-            .closest(running.key, shape.k, me, acquaintances, &mut seeds);
+            .closest(running.key, shape.k, me, peer_keys, &mut seeds);
         let needs_entry = seeds.is_empty() || self.is_isolated();
         if seeds.is_empty() {
             // Fall back to contacts that have failed recently.
@@ -151,7 +151,7 @@ impl Kad {
             config.paths,
             me,
             seeds,
-            distances(running.key, acquaintances),
+            distances(running.key, peer_keys),
         );
         self.table.mark_refreshed(running.key, cx.now());
         cx.step(running.operation(), |step| {
@@ -388,8 +388,8 @@ impl Kad {
 }
 
 /// Returns a function that computes the first 64 bits of a peer's distance to `key`.
-fn distances(key: Key, acquaintances: Acquaintances<'_>) -> impl Fn(Peer) -> u64 {
-    move |peer| acquaintances.key_high(peer) ^ key.high()
+fn distances(key: Key, peer_keys: PeerKeys<'_>) -> impl Fn(Peer) -> u64 {
+    move |peer| peer_keys.key_high(peer) ^ key.high()
 }
 
 /// Adds to `step` whether `from` returned the best value so far, or which providers it returned.

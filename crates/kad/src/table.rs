@@ -47,7 +47,7 @@
 use core::hash::Hash;
 use core::ops::Range;
 
-use peerglass_core::{Acquaintances, Group, Key, Peer, Time};
+use peerglass_core::{Group, Key, Peer, PeerKeys, Time};
 use smallvec::SmallVec;
 
 use crate::Config;
@@ -235,8 +235,8 @@ impl Table {
 
     /// Returns whether `peer` is a contact.
     #[must_use]
-    pub fn contains(&self, peer: Peer, acquaintances: Acquaintances<'_>) -> bool {
-        self.find(peer, acquaintances).is_some()
+    pub fn contains(&self, peer: Peer, peer_keys: PeerKeys<'_>) -> bool {
+        self.find(peer, peer_keys).is_some()
     }
 
     /// Returns the length of the prefix that all contacts of `bucket` share with each other. It
@@ -252,10 +252,10 @@ impl Table {
         &mut self,
         peer: Peer,
         now: Time,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         config: &Config,
     ) -> Membership {
-        self.see_at(self.locate(peer, acquaintances), now, acquaintances, config)
+        self.see_at(self.locate(peer, peer_keys), now, peer_keys, config)
     }
 
     /// Like `see`, for a peer whose location is already known.
@@ -263,7 +263,7 @@ impl Table {
         &mut self,
         location: Location,
         now: Time,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         config: &Config,
     ) -> Membership {
         let Location {
@@ -279,8 +279,8 @@ impl Table {
         let has_room = self.range_of(bucket).len() < config.bucket_size()
             || bucket + 1 == self.ends.len() && self.can_split(config);
         let fits = has_room
-            && !self.is_crowded(bucket, key, acquaintances, config)
-            && self.prefix(peer, key, acquaintances) < Key::BITS;
+            && !self.is_crowded(bucket, key, peer_keys, config)
+            && self.prefix(peer, key, peer_keys) < Key::BITS;
         if fits {
             Membership::Room
         } else {
@@ -294,7 +294,7 @@ impl Table {
         &mut self,
         peer: Peer,
         now: Time,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         config: &Config,
     ) -> Insert {
         let Location {
@@ -302,17 +302,17 @@ impl Table {
             mut bucket,
             at,
             ..
-        } = self.locate(peer, acquaintances);
+        } = self.locate(peer, peer_keys);
         if let Some(at) = at {
             self.mark_seen(bucket, at, now);
             return Insert::Known;
         }
-        let prefix = self.prefix(peer, key, acquaintances);
+        let prefix = self.prefix(peer, key, peer_keys);
         if prefix == Key::BITS {
             return Insert::Own;
         }
-        let group = acquaintances.group(peer);
-        if self.group_is_full(group, acquaintances, config) {
+        let group = peer_keys.group(peer);
+        if self.group_is_full(group, peer_keys, config) {
             return Insert::Capped;
         }
         let mut splits = 0;
@@ -320,17 +320,17 @@ impl Table {
             && bucket + 1 == self.ends.len()
             && self.can_split(config)
         {
-            self.split(acquaintances);
+            self.split(peer_keys);
             bucket = self.bucket_of(key);
             splits += 1;
         }
         if group != Group::NONE
-            && count_group(self.peers_of(bucket), group, acquaintances) >= config.group_per_bucket
+            && count_group(self.peers_of(bucket), group, peer_keys) >= config.group_per_bucket
         {
             return Insert::Capped;
         }
         if self.range_of(bucket).len() < config.bucket_size()
-            && self.is_crowded(bucket, key, acquaintances, config)
+            && self.is_crowded(bucket, key, peer_keys, config)
         {
             return Insert::Crowded;
         }
@@ -354,21 +354,16 @@ impl Table {
 
     /// Records that `peer` failed to answer. The contact is demoted, or evicted after more
     /// consecutive failures than the configuration tolerates.
-    pub fn fail(
-        &mut self,
-        peer: Peer,
-        acquaintances: Acquaintances<'_>,
-        config: &Config,
-    ) -> Failure {
+    pub fn fail(&mut self, peer: Peer, peer_keys: PeerKeys<'_>, config: &Config) -> Failure {
         self.replacements
             .retain(|replacement| replacement.peer != peer);
-        let Some((bucket, at)) = self.find(peer, acquaintances) else {
+        let Some((bucket, at)) = self.find(peer, peer_keys) else {
             return Failure::Unknown;
         };
         let mut contact = self.contacts.get(at);
         if contact.failures() >= config.tolerated_failures {
             return Failure::Evicted {
-                replacement: self.evict(bucket, at, acquaintances, config),
+                replacement: self.evict(bucket, at, peer_keys, config),
             };
         }
         contact.fail();
@@ -385,14 +380,14 @@ impl Table {
     pub fn remove(
         &mut self,
         peer: Peer,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         config: &Config,
     ) -> Option<Failure> {
         self.replacements
             .retain(|replacement| replacement.peer != peer);
-        let (bucket, at) = self.find(peer, acquaintances)?;
+        let (bucket, at) = self.find(peer, peer_keys)?;
         Some(Failure::Evicted {
-            replacement: self.evict(bucket, at, acquaintances, config),
+            replacement: self.evict(bucket, at, peer_keys, config),
         })
     }
 
@@ -416,7 +411,7 @@ impl Table {
         &self,
         bucket: usize,
         key: u64,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         config: &Config,
     ) -> bool {
         if config.per_sixteenth == 0 || bucket + NEAR_BUCKETS >= self.ends.len() {
@@ -424,7 +419,7 @@ impl Table {
         }
         let peers = self.peers_of(bucket);
         let shared = self.shared_bits(bucket);
-        let same = |other: &Peer| (acquaintances.key_high(*other) ^ key) << shared >> 60 == 0;
+        let same = |other: &Peer| (peer_keys.key_high(*other) ^ key) << shared >> 60 == 0;
         let matching = self
             .contacts
             .sketch(bucket)
@@ -435,9 +430,9 @@ impl Table {
 
     /// Returns the length of the common prefix of the owner and `peer`, whose key starts with
     /// `key`.
-    fn prefix(&self, peer: Peer, key: u64, acquaintances: Acquaintances<'_>) -> u32 {
+    fn prefix(&self, peer: Peer, key: u64, peer_keys: PeerKeys<'_>) -> u32 {
         match key ^ self.own.high() {
-            0 => self.own.common_prefix(acquaintances.key(peer)),
+            0 => self.own.common_prefix(peer_keys.key(peer)),
             distance => distance.leading_zeros(),
         }
     }
@@ -471,15 +466,15 @@ impl Table {
         self.contacts.peers(self.range_of(bucket))
     }
 
-    fn find(&self, peer: Peer, acquaintances: Acquaintances<'_>) -> Option<(usize, usize)> {
-        let Location { bucket, at, .. } = self.locate(peer, acquaintances);
+    fn find(&self, peer: Peer, peer_keys: PeerKeys<'_>) -> Option<(usize, usize)> {
+        let Location { bucket, at, .. } = self.locate(peer, peer_keys);
         Some((bucket, at?))
     }
 
     /// Locates `peer` in the table, whether or not it is a contact.
     #[inline]
-    pub(crate) fn locate(&self, peer: Peer, acquaintances: Acquaintances<'_>) -> Location {
-        let key = acquaintances.key_high(peer);
+    pub(crate) fn locate(&self, peer: Peer, peer_keys: PeerKeys<'_>) -> Location {
+        let key = peer_keys.key_high(peer);
         let bucket = self.bucket_of(key);
         Location {
             peer,
@@ -520,12 +515,12 @@ impl Table {
     }
 
     /// Splits the last bucket. Both halves keep their order.
-    fn split(&mut self, acquaintances: Acquaintances<'_>) {
+    fn split(&mut self, peer_keys: PeerKeys<'_>) {
         let last = self.ends.len() - 1;
         let start = self.range_of(last).start;
         let own = self.own;
         let is_closer =
-            |contact: &Contact| own.common_prefix(acquaintances.key(contact.peer)) as usize > last;
+            |contact: &Contact| own.common_prefix(peer_keys.key(contact.peer)) as usize > last;
         let (closer, farther): (SmallVec<[Contact; SKETCHED]>, SmallVec<[Contact; SKETCHED]>) =
             self.bucket(last).partition(is_closer);
         (start..)
@@ -536,12 +531,12 @@ impl Table {
         let empty = Sketch::new(self.refreshed(last));
         self.contacts.change(last, |sketch| *sketch = empty);
         self.contacts.push_sketch(empty);
-        self.sketch(last, 0, acquaintances);
-        self.sketch(last + 1, 0, acquaintances);
+        self.sketch(last, 0, peer_keys);
+        self.sketch(last + 1, 0, peer_keys);
     }
 
     /// Rebuilds the sketch of `bucket` for its contacts from `slot` on.
-    fn sketch(&mut self, bucket: usize, slot: usize, acquaintances: Acquaintances<'_>) {
+    fn sketch(&mut self, bucket: usize, slot: usize, peer_keys: PeerKeys<'_>) {
         let shared = self.shared_bits(bucket);
         for (slot, at) in self
             .range_of(bucket)
@@ -550,7 +545,7 @@ impl Table {
             .take_while(|(slot, _)| *slot < SKETCHED)
         {
             let contact = self.contacts.get(at);
-            let key = acquaintances.key_high(contact.peer) << shared;
+            let key = peer_keys.key_high(contact.peer) << shared;
             self.contacts
                 .change(bucket, |sketch| sketch.set(slot, key, contact.is_healthy()));
         }
@@ -577,19 +572,19 @@ impl Table {
         &mut self,
         bucket: usize,
         at: usize,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         config: &Config,
     ) -> Option<Peer> {
         self.contacts.remove(at);
         self.ends[bucket..].iter_mut().for_each(|end| *end -= 1);
         let slot = at - self.range_of(bucket).start;
         self.contacts.change(bucket, |sketch| sketch.remove(slot));
-        self.sketch(bucket, SKETCHED - 1, acquaintances);
+        self.sketch(bucket, SKETCHED - 1, peer_keys);
         let replacement = self.replacements.remove(self.newest_replacement(bucket)?);
-        let group = acquaintances.group(replacement.peer);
+        let group = peer_keys.group(replacement.peer);
         let crowded = group != Group::NONE
-            && count_group(self.peers_of(bucket), group, acquaintances) >= config.group_per_bucket;
-        if crowded || self.group_is_full(group, acquaintances, config) {
+            && count_group(self.peers_of(bucket), group, peer_keys) >= config.group_per_bucket;
+        if crowded || self.group_is_full(group, peer_keys, config) {
             return None;
         }
         // The replacement answered some time ago, so mark it as least recently seen: it is checked
@@ -598,20 +593,15 @@ impl Table {
         self.add(
             bucket,
             contact,
-            acquaintances.key_high(replacement.peer),
+            peer_keys.key_high(replacement.peer),
             Time::ZERO,
         );
         Some(replacement.peer)
     }
 
-    fn group_is_full(
-        &self,
-        group: Group,
-        acquaintances: Acquaintances<'_>,
-        config: &Config,
-    ) -> bool {
+    fn group_is_full(&self, group: Group, peer_keys: PeerKeys<'_>, config: &Config) -> bool {
         group != Group::NONE
-            && count_group(self.contacts.peers(0..self.len()), group, acquaintances)
+            && count_group(self.contacts.peers(0..self.len()), group, peer_keys)
                 >= config.group_per_table
     }
 }
@@ -630,12 +620,6 @@ pub enum Membership {
     Full,
 }
 
-fn count_group(
-    peers: impl Iterator<Item = Peer>,
-    group: Group,
-    acquaintances: Acquaintances<'_>,
-) -> usize {
-    peers
-        .filter(|peer| acquaintances.group(*peer) == group)
-        .count()
+fn count_group(peers: impl Iterator<Item = Peer>, group: Group, peer_keys: PeerKeys<'_>) -> usize {
+    peers.filter(|peer| peer_keys.group(*peer) == group).count()
 }

@@ -11,7 +11,7 @@ use peerglass_kad::{
 };
 
 use self::fixture::{
-    ACQUAINTANCES, Effects, Fixture, ME, find, name, requests, response, step_names, steps, wake,
+    Effects, Fixture, ME, PEER_KEYS, find, name, requests, response, step_names, steps, wake,
 };
 
 #[test]
@@ -255,12 +255,7 @@ fn stale_and_early_timers_do_nothing() {
 /// Returns peers that share no prefix with this one, and so fall into one bucket.
 fn far(n: usize) -> Vec<u32> {
     (0..10_000)
-        .filter(|p| {
-            ACQUAINTANCES
-                .key(Peer(*p))
-                .common_prefix(ACQUAINTANCES.key(ME))
-                == 0
-        })
+        .filter(|p| PEER_KEYS.key(Peer(*p)).common_prefix(PEER_KEYS.key(ME)) == 0)
         .take(n)
         .collect()
 }

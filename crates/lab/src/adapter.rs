@@ -15,13 +15,13 @@ use std::sync::Arc;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Key, Peer, Protocol};
-use peerglass_sim::{Adversary, Frames, Host, Law};
+use peerglass_sim::{Adversary, Frames, Host, Invariant};
 use peerglass_stack::Tag;
 use peerglass_trace::Recorder;
 
 use crate::checkpoints::Checkpoints;
 use crate::interface::{
-    ContentError, Feature, InjectError, Laws, Live, LiveError, PlanError, Reply, Requested,
+    ContentError, Feature, InjectError, Invariants, Live, LiveError, PlanError, Reply, Requested,
     RunError, Runner, Searcher,
 };
 use crate::outcomes::Outcomes;
@@ -146,7 +146,7 @@ pub trait Adapter: Sized + Send + Sync + 'static {
         _scenario: Scenario,
         _seed: u64,
         _recorder: Box<dyn Recorder>,
-        _laws: Option<&Laws>,
+        _invariants: Option<&Invariants>,
     ) -> Result<Box<dyn Runner>, RunError> {
         let why = format!("scenarios about `{}` have no order", Self::NAME);
         Err(RunError::Order { number: 1, why })
@@ -233,10 +233,10 @@ pub trait Adapter: Sized + Send + Sync + 'static {
     /// Creates a checker for each of the protocol's own invariants that `wanted` selects.
     fn laws(
         &self,
-        _wanted: &Laws,
+        _wanted: &Invariants,
         _joins: &[Join],
         _operations: &Self::Operations,
-    ) -> Vec<Box<dyn Law<Self::Protocol, Self::Host>>> {
+    ) -> Vec<Box<dyn Invariant<Self::Protocol, Self::Host>>> {
         Vec::new()
     }
 

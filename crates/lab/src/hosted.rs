@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Key, Peer};
-use peerglass_sim::{Adversary, Frames, Law};
+use peerglass_sim::{Adversary, Frames, Invariant};
 use peerglass_stack::{Command as StackCommand, Tag, provider_name};
 use peerglass_store::Cid;
 use peerglass_trace::Recorder;
@@ -25,7 +25,7 @@ use crate::files::summary::{StoresAnswers, Summary, outcomes};
 use crate::files::{Files, value};
 use crate::heard::Resumption;
 use crate::interface::{
-    AnyProtocol, Call, ContentError, Feature, InjectError, Laws, PlanError, Reply, Requested,
+    AnyProtocol, Call, ContentError, Feature, InjectError, Invariants, PlanError, Reply, Requested,
 };
 use crate::outcomes::{Outcomes, Receipt};
 use crate::planner::{Commands, Planner, ResolvedWorkload};
@@ -319,10 +319,10 @@ impl<S: Sharing> Adapter for Hosted<S> {
 
     fn laws(
         &self,
-        wanted: &Laws,
+        wanted: &Invariants,
         joins: &[Join],
         _: &Calls,
-    ) -> Vec<Box<dyn Law<S::Protocol, Self::Host>>> {
+    ) -> Vec<Box<dyn Invariant<S::Protocol, Self::Host>>> {
         self.subject.laws(wanted, joins, &Vec::new())
     }
 

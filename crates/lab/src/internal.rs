@@ -10,12 +10,12 @@ pub use crate::network::{set_link_latencies, stream_threshold};
 pub use crate::outcomes::{Outcomes, Receipt, Route};
 use crate::scenario::Scenario;
 pub use crate::search::counterexample::{described_sends, has_diverged};
-pub use crate::search::external::{DescribedPeer, ExternalLaws};
+pub use crate::search::external::{DescribedPeer, ExternalInvariants};
 
 /// Makes a model check of `scenario`, and a run of its `[[order]]`, evaluate `laws` too.
-pub fn set_external_laws(scenario: &mut Scenario, laws: Arc<dyn ExternalLaws>) {
+pub fn set_external_laws(scenario: &mut Scenario, invariants: Arc<dyn ExternalInvariants>) {
     if let Some(protocol) = &mut scenario.protocol {
-        protocol.external_laws = Some(laws);
+        protocol.external_invariants = Some(invariants);
     }
 }
 

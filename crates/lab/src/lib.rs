@@ -26,17 +26,16 @@
 //! | findings, measure | all metrics of a run, and one metric |
 //! | `to_come` | a placeholder summary, which names the metrics before the run |
 //! | `Ask`, `Asked` | an operation that a workload issues to a peer |
-//! | `Law`, `Breach` | an invariant, and its violation; `says` is a statement in words |
+//! | `Breach` | a violation of an invariant; `says` is a statement in words |
 //! | `on_look` | an invariant's periodic check of the whole state |
 //! | `Watch` | the recorder that checks invariants; unrelated to the metrics of [`watch`] |
-//! | `PeerTrouble`, `LinkTrouble` | the kind of a fault of peers, and of links |
+//! | `PeerFaultSpec`, `LinkFaultSpec` | the kind of a fault of peers, and of links |
 //! | `Fault::Swarm` | a Sybil or eclipse attack; elsewhere, a swarm is a set of downloaders |
 //! | `Strike` | one scheduled fault event; `Strike::Lift` ends a link fault |
 //! | `Bend`, `bend` | Byzantine behaviour: an adversary rewrites a peer's outgoing effects |
 //! | `fresh` | of a restart: the peer has lost its state |
 //! | `Span`, `Share` | as units: a duration, and a fraction from 0 to 1 |
 //! | `Frames` | the wire format of messages: a codec, or only their sizes |
-//! | `Acquaintances` | the peer table, which gives the key of each peer |
 //! | `Origin` | of a scenario: its file, and the settings for which it has no public field |
 //! | `…_about` | a function that takes the list of protocols which a scenario may name |
 //!
@@ -45,7 +44,7 @@
 //! | level | module | contents |
 //! |---|---|---|
 //! | 6 | `load`, [`registry`] | reading a scenario; the list of built-in protocols |
-//! | | [`laws`], [`hunt`] | invariants, and the search for a run that violates one |
+//! | | [`invariants`], [`hunt`] | invariants, and the search for a run that violates one |
 //! | | [`experiment`], [`to_come`] | variants of a scenario; the metrics that a run will produce |
 //! | | [`plan`], `stepping` | the public types of plans; a run that is advanced event by event |
 //! | 5 | [`subject`], `subjects` | protocol adapters: the trait, and SWIM, Raft and others |
@@ -78,7 +77,7 @@ pub mod hunt;
 mod interface;
 #[doc(hidden)]
 pub mod internal;
-pub mod laws;
+pub mod invariants;
 pub mod live;
 mod load;
 pub mod memory;
@@ -111,7 +110,7 @@ pub use interface::LatencyTableError;
 pub use peerglass_sim::{Panic, Violation, said};
 #[allow(deprecated, reason = "released items stay")]
 pub use released::simulated_peer;
-pub use released::{content, host, suite, suite_sim};
+pub use released::{content, host, laws, suite, suite_sim};
 pub use run::{Run, RunError};
 pub use runner::Runner;
 pub use scenario::{Scenario, ScenarioError};

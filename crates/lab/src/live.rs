@@ -11,8 +11,8 @@
 //! peer on every node. Loss and partitions are emulated by dropping messages at the sender
 //! (`live/lossy.rs`); delays are those of the real network.
 //!
-//! A `Deed` is one scheduled start, stop or command. `Live::peer` creates a peer's protocol for the
-//! driver, and `Live::gone` takes its last state back.
+//! An `Action` is one scheduled start, stop or command. `Live::peer` creates a peer's protocol for
+//! the driver, and `Live::gone` takes its last state back.
 
 mod lossy;
 
@@ -33,7 +33,10 @@ use crate::subject_adapter::{FinishedRun, SubjectAdapter};
 use crate::summary::{Findings, Traffic};
 use lossy::{LinkFaults, LossyPeer};
 
-pub use crate::interface::{Deed, Live, LiveError};
+pub use crate::interface::{Action, Live, LiveError};
+
+// A released name.
+pub use Action as Deed;
 
 /// The events that a peer emitted, each with its scenario time.
 type EventLog<S> = Arc<Mutex<Vec<(Time, Event<S>)>>>;
@@ -117,34 +120,34 @@ fn rules_of(fault_events: &[(Time, Strike)]) -> Result<Vec<(Time, Time, LinkRule
 }
 
 impl<S: Subject> Live for LiveRun<S> {
-    fn deeds(&mut self) -> Vec<(Time, Peer, Deed)> {
-        let mut deeds = Vec::new();
+    fn deeds(&mut self) -> Vec<(Time, Peer, Action)> {
+        let mut actions = Vec::new();
         for (join, me) in self.plan.joins.iter().zip(0..) {
-            deeds.push((join.at, Peer(me), Deed::Up { fresh: true }));
+            actions.push((join.at, Peer(me), Action::Up { fresh: true }));
             if let Some(command) = self.adapter.join(join.contacts.clone()) {
-                deeds.push((join.at, Peer(me), Deed::Ask(Box::new(command))));
+                actions.push((join.at, Peer(me), Action::Ask(Box::new(command))));
             }
         }
         for (at, strike) in &self.plan.fault_events {
             if let Strike::Peer { peer, what } = strike {
-                let deed = match what {
-                    PeerStrike::Restart { fresh } => Deed::Up { fresh: *fresh },
-                    _ => Deed::Down,
+                let action = match what {
+                    PeerStrike::Restart { fresh } => Action::Up { fresh: *fresh },
+                    _ => Action::Down,
                 };
-                deeds.push((*at, *peer, deed));
+                actions.push((*at, *peer, action));
                 if matches!(what, PeerStrike::Restart { fresh: true })
                     && let Some(command) = rejoin_command(&self.adapter, &self.plan, *peer, *at)
                 {
-                    deeds.push((*at, *peer, Deed::Ask(Box::new(command))));
+                    actions.push((*at, *peer, Action::Ask(Box::new(command))));
                 }
             }
         }
         for (at, peer, command) in std::mem::take(&mut self.plan.commands) {
-            deeds.push((at, peer, Deed::Ask(Box::new(command))));
+            actions.push((at, peer, Action::Ask(Box::new(command))));
         }
         // The sort is stable, so simultaneous actions keep the order above.
-        deeds.sort_by_cached_key(|(at, ..)| *at);
-        deeds
+        actions.sort_by_cached_key(|(at, ..)| *at);
+        actions
     }
 
     fn begin(&mut self, at: Time) {

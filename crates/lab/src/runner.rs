@@ -34,7 +34,8 @@ use peerglass_trace::{Recorder, Totals};
 use crate::adapter::Adapter;
 use crate::files::Files;
 use crate::interface::{
-    ContentError, Controls, Feature, GENERAL, Laws, Live, LiveError, Repeater, RunError, Searcher,
+    ContentError, Controls, Feature, GENERAL, Invariants, Live, LiveError, Repeater, RunError,
+    Searcher,
 };
 use crate::outcomes::Outcomes;
 use crate::run::Run;
@@ -67,10 +68,10 @@ impl Scenario {
         self,
         seed: u64,
         recorder: Box<dyn Recorder>,
-        laws: Option<&Laws>,
+        invariants: Option<&Invariants>,
     ) -> Result<Box<dyn Runner>, RunError> {
         let prepared = self.registry_entry().prepare(&self)?;
-        self.start_prepared(prepared, seed, recorder, laws)
+        self.start_prepared(prepared, seed, recorder, invariants)
     }
 
     pub(crate) fn start_prepared(
@@ -78,13 +79,13 @@ impl Scenario {
         prepared: Arc<dyn Prepared>,
         seed: u64,
         recorder: Box<dyn Recorder>,
-        laws: Option<&Laws>,
+        invariants: Option<&Invariants>,
     ) -> Result<Box<dyn Runner>, RunError> {
         match self.watch {
             Some(spec) => watched::run(spec, recorder, |recorder| {
-                prepared.start(self, seed, recorder, laws)
+                prepared.start(self, seed, recorder, invariants)
             }),
-            None => prepared.start(self, seed, recorder, laws),
+            None => prepared.start(self, seed, recorder, invariants),
         }
     }
 }
@@ -164,14 +165,14 @@ impl<S: Adapter> Prepared for S {
         scenario: Scenario,
         seed: u64,
         recorder: Box<dyn Recorder>,
-        laws: Option<&Laws>,
+        invariants: Option<&Invariants>,
     ) -> Result<Box<dyn Runner>, RunError> {
         if !scenario.order().is_empty() {
-            return S::replay(self, scenario, seed, recorder, laws);
+            return S::replay(self, scenario, seed, recorder, invariants);
         }
-        let run = match laws {
-            Some(laws) => {
-                let unknown = laws
+        let run = match invariants {
+            Some(invariants) => {
+                let unknown = invariants
                     .named()
                     .find(|name| !GENERAL.contains(name) && !S::law_names().contains(name));
                 if let Some(name) = unknown {
@@ -182,12 +183,15 @@ impl<S: Adapter> Prepared for S {
                         known: known.join(", "),
                     });
                 }
-                Run::under_laws(self, scenario, seed, recorder, laws)?
+                Run::under_laws(self, scenario, seed, recorder, invariants)?
             }
             None => Run::of(self, scenario, seed, Watch::under_no_law(recorder))?,
         };
-        let checks_laws = laws.is_some();
-        Ok(Box::new(Running { run, checks_laws }))
+        let checks_invariants = invariants.is_some();
+        Ok(Box::new(Running {
+            run,
+            checks_invariants,
+        }))
     }
 
     fn repeater(self: Arc<Self>) -> Option<Arc<dyn Repeater>> {
@@ -201,12 +205,12 @@ pub(crate) type WatchOf<S> =
 /// A typed run behind `Runner`. `checks_laws` is true if it checks invariants.
 struct Running<S: Adapter> {
     run: Run<WatchOf<S>, S>,
-    checks_laws: bool,
+    checks_invariants: bool,
 }
 
 impl<S: Adapter> Runner for Running<S> {
     fn run(&mut self, threads: usize, progress: &mut dyn FnMut(Time) -> bool) -> Option<Violation> {
-        if self.checks_laws {
+        if self.checks_invariants {
             return self.run.run_watched(progress);
         }
         self.run.run_while(threads, progress);

@@ -28,7 +28,7 @@ use std::time::Duration;
 
 use peerglass_core::{Peer, Protocol, Rng, Time};
 use peerglass_overlay::Discovery;
-use peerglass_sim::{Frames, Law};
+use peerglass_sim::{Frames, Invariant};
 use serde::de::DeserializeOwned;
 
 use crate::interface::{AnyProtocol, Searcher};
@@ -87,9 +87,9 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     /// The names of the protocol's own invariants.
     const LAWS: &'static [&'static str] = &[];
 
-    /// The names of those invariants that [`Law::on_peers`] decides. A model check evaluates these,
-    /// and reports the others as gaps. The default is all if [`Subject::SEARCH`] is set, or else
-    /// none.
+    /// The names of those invariants that [`Invariant::on_peers`] decides. A model check evaluates
+    /// these, and reports the others as gaps. The default is all if [`Subject::SEARCH`] is set, or
+    /// else none.
     const STATE_LAWS: &'static [&'static str] = match Self::SEARCH {
         Some(_) => Self::LAWS,
         None => &[],
@@ -179,7 +179,10 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
         clippy::type_complexity,
         reason = "a name would only hide the one signature there is"
     )]
-    fn law(&self, _name: &str) -> Option<Box<dyn Law<Self::Protocol, Heard<Self::Protocol>>>> {
+    fn law(
+        &self,
+        _name: &str,
+    ) -> Option<Box<dyn Invariant<Self::Protocol, Heard<Self::Protocol>>>> {
         None
     }
 }

@@ -16,14 +16,14 @@ use std::time::Duration;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Peer, Time};
-use peerglass_sim::{Adversary, Frames, Law};
+use peerglass_sim::{Adversary, Frames, Invariant};
 use peerglass_trace::{Recorder, Totals};
 use toml::de::ValueDeserializer;
 
 use crate::adapter::Adapter;
 use crate::forgery::Forger;
 use crate::interface::{
-    ContentError, Feature, Laws, Live, LiveError, PlanError, RunError, Runner, Searcher,
+    ContentError, Feature, Invariants, Live, LiveError, PlanError, RunError, Runner, Searcher,
 };
 use crate::live::LiveRun;
 use crate::outcomes::{Attempt, LookupRow, Outcomes};
@@ -126,9 +126,9 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
         scenario: Scenario,
         seed: u64,
         recorder: Box<dyn Recorder>,
-        laws: Option<&Laws>,
+        invariants: Option<&Invariants>,
     ) -> Result<Box<dyn Runner>, RunError> {
-        let replay = Replay::new(&self, scenario, seed, recorder, laws)?;
+        let replay = Replay::new(&self, scenario, seed, recorder, invariants)?;
         Ok(Box::new(replay))
     }
 
@@ -181,16 +181,18 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
 
     fn law_statements() -> Vec<(&'static str, &'static str)> {
         let subject = S::default();
-        let laws = S::LAWS.iter().filter_map(|name| subject.law(name));
-        laws.map(|law| (law.name(), law.says())).collect()
+        let invariants = S::LAWS.iter().filter_map(|name| subject.law(name));
+        invariants
+            .map(|invariant| (invariant.name(), invariant.says()))
+            .collect()
     }
 
     fn laws(
         &self,
-        wanted: &Laws,
+        wanted: &Invariants,
         _: &[Join],
         _: &Vec<Asked>,
-    ) -> Vec<Box<dyn Law<S::Protocol, Heard<S::Protocol>>>> {
+    ) -> Vec<Box<dyn Invariant<S::Protocol, Heard<S::Protocol>>>> {
         let wanted = S::LAWS.iter().filter(|name| wanted.wants(name));
         wanted.filter_map(|name| self.0.law(name)).collect()
     }

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use peerglass_core::Time;
-use peerglass_lab::laws::{Laws, WatchedRun};
+use peerglass_lab::invariants::{Invariants, WatchedRun};
 use peerglass_lab::scenario::BandwidthSpec;
 use peerglass_lab::{Run, Scenario, Summary};
 use peerglass_trace::{JsonLines, Off, RunHeader};
@@ -73,7 +73,7 @@ fn a_run_ends_soon_after_its_disk_is_full() {
         scenario(),
         1,
         JsonLines::new(Disk(1 << 20), &header),
-        &Laws::all(),
+        &Invariants::all(),
     )
     .expect("the same under laws");
     assert_eq!(watched.run_watched(|_| true), None);

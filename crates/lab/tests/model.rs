@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex};
 
 use peerglass_lab::Scenario;
 use peerglass_lab::hunt::Drawing;
-use peerglass_lab::laws::Laws;
-use peerglass_lab::scenario::{Fault, Model, PeerTrouble};
+use peerglass_lab::invariants::Invariants;
+use peerglass_lab::scenario::{Fault, Model, PeerFaultSpec};
 use peerglass_lab::search::{Limits, Options};
 use peerglass_trace::{Capture, Off, Record, Recorder, What};
 
@@ -52,13 +52,13 @@ impl Recorder for Arrivals {
 }
 
 #[test]
-fn file_sharing_over_fifo_links_keeps_the_order_and_all_laws() {
+fn file_sharing_over_fifo_links_keeps_the_order_and_all_invariants() {
     let is_in_order = |text: &str| {
         let arrivals = Arrivals::default();
-        let laws = Laws::all();
+        let invariants = Invariants::all();
         let run = parse(text)
             .unwrap()
-            .start(1, Box::new(arrivals.clone()), Some(&laws));
+            .start(1, Box::new(arrivals.clone()), Some(&invariants));
         assert_eq!(run.unwrap().run(1, &mut |_| true), None);
         let mut arrivals = arrivals.0.lock().unwrap().clone();
         assert!(arrivals.len() > 100);
@@ -117,7 +117,7 @@ fn permanent_crashes_rule_out_restarts_also_in_a_hunt() {
         matches!(
             it.what,
             Fault::Peers {
-                what: PeerTrouble::Crash { .. },
+                what: PeerFaultSpec::Crash { .. },
                 ..
             }
         )
@@ -141,7 +141,7 @@ fn replay(text: &str) -> Result<u64, String> {
 #[test]
 fn a_counterexample_keeps_its_model_and_replays_under_it() {
     let options = Options {
-        laws: Laws::all(),
+        laws: Invariants::all(),
         reach: Some("committed".to_owned()),
         limits: Limits::default(),
     };

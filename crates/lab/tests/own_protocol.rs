@@ -9,14 +9,14 @@ use peerglass_core::codec::Codec;
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
 use peerglass_core::{Cx, Describe, Fields, Peer, Protocol};
 use peerglass_lab::hunt::{Drawing, Hunt};
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_lab::runner::AnyProtocol;
 use peerglass_lab::search::{self, Happens, Limits, Options, Searcher};
 use peerglass_lab::subject::{Ask, Ended, Heard, Operation, Seen, Subject, row};
 use peerglass_lab::summary::{Amount, Measure, Report};
 use peerglass_lab::units::Span;
 use peerglass_lab::{Findings, Scenario};
-use peerglass_sim::laws::{Breach, Law, Shown, Verdict};
+use peerglass_sim::invariants::{Breach, Invariant, Shown, Verdict};
 use peerglass_sim::{Frames, Violation};
 use peerglass_trace::{Off, Recorder};
 use serde::Deserialize;
@@ -256,7 +256,7 @@ impl Subject for Pings {
         }]
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Ping, Heard<Ping>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Ping, Heard<Ping>>>> {
         Some(match name {
             "once" => Box::new(Once),
             _ => Box::new(Brevity),
@@ -267,7 +267,7 @@ impl Subject for Pings {
 /// Invariant: no peer has a hundred pings pending.
 struct Brevity;
 
-impl Law<Ping, Heard<Ping>> for Brevity {
+impl Invariant<Ping, Heard<Ping>> for Brevity {
     fn name(&self) -> &'static str {
         "brevity"
     }
@@ -290,7 +290,7 @@ impl Law<Ping, Heard<Ping>> for Brevity {
 /// Invariant: no peer reports an answer twice.
 struct Once;
 
-impl Law<Ping, Heard<Ping>> for Once {
+impl Invariant<Ping, Heard<Ping>> for Once {
     fn name(&self) -> &'static str {
         "once"
     }
@@ -338,11 +338,11 @@ fn scenario(text: &str) -> Result<Scenario, String> {
 }
 
 #[test]
-fn law_names_and_hints_come_from_the_given_protocols() {
-    let laws = Laws::parse_about("once, panic", PROTOCOLS).unwrap();
-    assert!(laws.wants("once") && !laws.wants("brevity"));
-    assert!("brevity".parse::<Laws>().is_err());
-    let unknown = Laws::parse_about("twice", PROTOCOLS).unwrap_err();
+fn invariant_names_and_hints_come_from_the_given_protocols() {
+    let invariants = Invariants::parse_about("once, panic", PROTOCOLS).unwrap();
+    assert!(invariants.wants("once") && !invariants.wants("brevity"));
+    assert!("brevity".parse::<Invariants>().is_err());
+    let unknown = Invariants::parse_about("twice", PROTOCOLS).unwrap_err();
     assert!(unknown.to_string().contains("brevity, once"), "{unknown}");
 
     let unnamed = "title = \"t\"\npeers = 3\nduration = \"9 s\"\n[ping]\n";
@@ -353,10 +353,12 @@ fn law_names_and_hints_come_from_the_given_protocols() {
 fn run(
     text: &str,
     recorder: Box<dyn Recorder>,
-    laws: Option<&Laws>,
+    invariants: Option<&Invariants>,
 ) -> (Report, Option<Violation>) {
     let scenario = scenario(text).expect("the scenario is right");
-    let mut run = scenario.start(1, recorder, laws).expect("it can be run");
+    let mut run = scenario
+        .start(1, recorder, invariants)
+        .expect("it can be run");
     let violation = run.run(1, &mut |_| true);
     let Findings::Other(report) = run.findings() else {
         panic!("it shares no files");
@@ -419,8 +421,8 @@ fn the_same_seed_gives_the_same_records_and_a_written_scenario_the_same_run() {
 }
 
 #[test]
-fn laws_and_hunts_work_for_it() {
-    let all = Laws::all();
+fn invariants_and_hunts_work_for_it() {
+    let all = Invariants::all();
     assert_eq!(run(TEXT, Box::new(Off), Some(&all)).1, None);
     // No peer answers p0, so all its pings are pending for half a minute.
     let busy = format!(
@@ -460,12 +462,12 @@ until = "2 s"
 who = { peers = [0] }
 "#;
 
-fn options(surprises: u32) -> Options {
+fn options(faults: u32) -> Options {
     Options {
-        laws: Laws::all(),
+        laws: Invariants::all(),
         reach: None,
         limits: Limits {
-            surprises,
+            surprises: faults,
             ..Limits::default()
         },
     }
@@ -493,7 +495,7 @@ fn every_order_of_events_is_searched_and_what_is_found_runs_again() {
 
     let case = wrong.in_order(&found).to_toml().expect("it is written");
     assert!(case.contains("[[order]]"), "{case}");
-    let (report, violation) = run(&case, Box::new(Off), Some(&Laws::all()));
+    let (report, violation) = run(&case, Box::new(Off), Some(&Invariants::all()));
     assert_eq!(violation.expect("it breaks again").law, "once");
     assert_eq!(report.messages["PING"].sent, 1, "{report}");
     let impossible = case.replace("what = \"ask\"", "what = \"crash\"");
@@ -508,7 +510,7 @@ fn every_order_of_events_is_searched_and_what_is_found_runs_again() {
 fn a_way_to_give_up_is_found_and_its_losses_happen_again() {
     let mut wanted = options(2);
     wanted.reach = Some("gave_up".to_owned());
-    wanted.limits.kinds = vec![peerglass_check::Surprise::Lost];
+    wanted.limits.kinds = vec![peerglass_check::InjectedFault::Lost];
     let small = scenario(SMALL).expect("it is right");
     let searched = small.search(&wanted, &mut |_| true);
     let found = searched.expect("it can be searched").found;

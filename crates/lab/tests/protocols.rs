@@ -3,23 +3,27 @@
 
 use std::path::Path;
 
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_lab::summary::{Amount, Report};
 use peerglass_lab::{Findings, Scenario};
 use peerglass_trace::Off;
 
-/// Runs a lab, changed like this, under all laws.
+/// Runs a lab, changed like this, under all invariants.
 fn lab(name: &str, seed: u64, (from, to): (&str, &str)) -> (Report, Option<String>) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../labs/{name}.toml"));
     let text = std::fs::read_to_string(&file).expect("the lab is there");
     assert!(text.contains(from), "{from}");
     let scenario = Scenario::parse(&text.replacen(from, to, 1), &file).expect("the lab is right");
-    under_laws(scenario, seed, Laws::all())
+    under_invariants(scenario, seed, Invariants::all())
 }
 
-fn under_laws(scenario: Scenario, seed: u64, laws: Laws) -> (Report, Option<String>) {
+fn under_invariants(
+    scenario: Scenario,
+    seed: u64,
+    invariants: Invariants,
+) -> (Report, Option<String>) {
     let mut run = scenario
-        .start(seed, Box::new(Off), Some(&laws))
+        .start(seed, Box::new(Off), Some(&invariants))
         .expect("it can be run");
     let violation = run.run(1, &mut |_| true);
     let Findings::Other(report) = run.findings() else {
@@ -125,7 +129,8 @@ fn proposals_with_a_deaf_server(table: &str, deaf: u32) -> usize {
         "#
     );
     let scenario = Scenario::parse(&text, "deaf.toml".as_ref()).expect("it is valid");
-    let (report, violation) = under_laws(scenario, 1, "election-safety".parse().expect("a law"));
+    let (report, violation) =
+        under_invariants(scenario, 1, "election-safety".parse().expect("a law"));
     assert_eq!(violation, None);
     report.operations["propose"].succeeded
 }
@@ -163,7 +168,7 @@ fn busy_raft(table: &str) -> (Report, Option<String>) {
         "#
     );
     let scenario = Scenario::parse(&text, "busy.toml".as_ref()).expect("it is valid");
-    under_laws(scenario, 1, "state-machine-safety".parse().expect("a law"))
+    under_invariants(scenario, 1, "state-machine-safety".parse().expect("a law"))
 }
 
 #[test]

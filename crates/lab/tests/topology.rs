@@ -8,10 +8,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use peerglass_core::{KeySeed, Peer};
 use peerglass_lab::host::LabHost;
-use peerglass_lab::laws::{Laws, WatchedRun};
+use peerglass_lab::invariants::{Invariants, WatchedRun};
 use peerglass_lab::{Run, Scenario};
-use peerglass_sim::Law;
-use peerglass_sim::laws::{Breach, Verdict, View};
+use peerglass_sim::Invariant;
+use peerglass_sim::invariants::{Breach, Verdict, View};
 use peerglass_stack::Stack;
 use peerglass_trace::topology::measures::Measured;
 use peerglass_trace::topology::{Link, Topology};
@@ -30,7 +30,7 @@ fn measured() -> Measured {
     Measured::new(Link::Contact, 20).with_tables(20, KeySeed::new(1))
 }
 
-impl Law<Stack, LabHost> for Truth {
+impl Invariant<Stack, LabHost> for Truth {
     fn name(&self) -> &'static str {
         "topology"
     }
@@ -98,10 +98,14 @@ fn compare(file: &str, peers: u32, seed: u64) -> usize {
     let scenario = Scenario::load(&file)
         .expect("the lab is valid")
         .with_peers(peers);
-    let laws: Laws = "panic".parse().expect("it is a law");
-    let mut run: WatchedRun<Counting> =
-        Run::watched(scenario, seed, Counting::new(Capture::Operations), &laws)
-            .expect("the lab can be run");
+    let invariants: Invariants = "panic".parse().expect("it is a law");
+    let mut run: WatchedRun<Counting> = Run::watched(
+        scenario,
+        seed,
+        Counting::new(Capture::Operations),
+        &invariants,
+    )
+    .expect("the lab can be run");
     let compared = Arc::new(AtomicUsize::new(0));
     run.under(Box::new(Truth {
         topology: Topology::new(),

@@ -29,7 +29,7 @@ use crate::card::Card;
 use crate::config::Strangers;
 use crate::envelope::{Envelope, Item, Kind};
 use crate::interface::State;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::mail::receiving::Origin;
 use crate::seal::{OpenError, seal_in};
@@ -47,7 +47,7 @@ const MAX_MESSAGES: usize = 10_000;
 #[non_exhaustive]
 pub enum Request {
     /// Writes the bundle for a contact.
-    Export(Public),
+    Export(PublicKey),
     /// Reads a bundle.
     Import(Bytes),
 }
@@ -85,7 +85,7 @@ pub struct Exported {
 #[non_exhaustive]
 pub struct Imported {
     /// The authenticated key of the sender.
-    pub from: Public,
+    pub from: PublicKey,
     /// The number of new messages.
     pub messages: usize,
     /// The number of messages that had arrived before, and are not delivered again.
@@ -104,7 +104,7 @@ pub struct Imported {
 pub enum InvalidBundle {
     /// The recipient of an export is not a contact.
     #[error("the peer {0} is not a contact: add its card first")]
-    NoContact(Public),
+    NoContact(PublicKey),
     /// The contact's card has an invalid encryption key.
     #[error("the contact's card has no usable encryption key: ask for a new card")]
     UnusableCard,
@@ -125,7 +125,7 @@ pub enum InvalidBundle {
     Damaged,
     /// The bundle is for the peer with this key.
     #[error("the bundle is for another peer, {0}: import it there")]
-    Foreign(Public),
+    Foreign(PublicKey),
     /// The bundle is encrypted for a key that this peer has deleted.
     #[error(
         "the bundle is encrypted for a key that has expired: export a bundle for its sender, who \
@@ -154,7 +154,7 @@ impl Bundles {
     fn export(
         &self,
         mail: &mut Mail,
-        to: Public,
+        to: PublicKey,
         cx: &mut Cx<'_, Mail>,
     ) -> Result<Exported, InvalidBundle> {
         let contact = mail.contacts.get(to).ok_or(InvalidBundle::NoContact(to))?;

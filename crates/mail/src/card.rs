@@ -20,7 +20,7 @@ use peerglass_core::pasted;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 use thiserror::Error;
 
-use crate::keys::{Public, Secret};
+use crate::keys::{PublicKey, Secret};
 
 /// The prefix of a card's text form.
 pub const PREFIX: &str = "pgc1";
@@ -52,7 +52,7 @@ pub struct Hint {
 #[doc(alias = "contact")]
 pub struct Card {
     /// The peer's public identity key.
-    pub key: Public,
+    pub key: PublicKey,
     /// The peer's self-declared name.
     pub name: String,
     /// The addresses at which the peer may be reachable.
@@ -202,7 +202,7 @@ impl Card {
                 _ => {}
             }
         }
-        let key = Public::from_bytes(key.ok_or(CardError::Damaged)?);
+        let key = PublicKey::from_bytes(key.ok_or(CardError::Damaged)?);
         if !key.has_signed(&[DOMAIN, body].concat(), signature) {
             return Err(CardError::Damaged);
         }
@@ -226,18 +226,18 @@ fn text(bytes: &[u8]) -> Result<&str, CardError> {
 }
 
 fn read_hint(field: &[u8]) -> Result<Hint, CardError> {
-    let mut carrier = "";
+    let mut transport = "";
     let mut address = "";
     let mut fields = FieldReader::new(field);
     while let Some((number, value)) = fields.next()? {
         match number {
-            1 => carrier = text(value.bytes()?)?,
+            1 => transport = text(value.bytes()?)?,
             2 => address = text(value.bytes()?)?,
             _ => {}
         }
     }
     Ok(Hint {
-        carrier: carrier.to_owned(),
+        carrier: transport.to_owned(),
         address: address.to_owned(),
     })
 }
@@ -277,8 +277,8 @@ mod tests {
     use super::*;
 
     fn card(name: &str) -> Card {
-        let hint = |carrier: &str, address: &str| Hint {
-            carrier: carrier.to_owned(),
+        let hint = |transport: &str, address: &str| Hint {
+            carrier: transport.to_owned(),
             address: address.to_owned(),
         };
         let hints = [hint("lan", "10.0.0.1:4000"), hint("mesh", &"x".repeat(999))];

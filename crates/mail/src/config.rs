@@ -13,7 +13,7 @@ use crate::paths::{Path, is_route};
 #[derive(Clone)]
 pub struct Config {
     /// The transports, indexed by the transport number in a path.
-    pub carriers: Vec<Carrier>,
+    pub carriers: Vec<TransportInfo>,
     /// Whether to use the first working transport, regardless of measurements.
     pub is_ordered: bool,
     /// The first transport's initial destinations for announcements.
@@ -60,7 +60,7 @@ impl Default for Config {
     fn default() -> Self {
         const DAY: Duration = Duration::from_secs(24 * 3600);
         Self {
-            carriers: vec![Carrier::new("lan", Tier::Direct)],
+            carriers: vec![TransportInfo::new("lan", Tier::Direct)],
             is_ordered: false,
             lan: Vec::new(),
             places: Arc::new(NoResolver),
@@ -91,13 +91,13 @@ impl fmt::Debug for Config {
 impl Config {
     /// Returns the transport with this number. Number 255 stands for routes through gateways.
     #[must_use]
-    pub fn carrier(&self, number: u8) -> Option<&Carrier> {
+    pub fn carrier(&self, number: u8) -> Option<&TransportInfo> {
         // Routes are never private: every gateway learns who talks to whom.
-        static ROUTES: LazyLock<Carrier> = LazyLock::new(|| Carrier {
+        static ROUTES: LazyLock<TransportInfo> = LazyLock::new(|| TransportInfo {
             frame: 16 << 10,
             typical: Duration::from_millis(500),
             patience: Duration::from_secs(3),
-            ..Carrier::new("gateway", Tier::Relayed)
+            ..TransportInfo::new("gateway", Tier::Relayed)
         });
         let routes = is_route(number).then(|| &*ROUTES);
         routes.or_else(|| self.carriers.get(usize::from(number)))
@@ -145,13 +145,16 @@ impl Config {
     pub(crate) fn rank(&self, number: u8) -> (u8, Option<Tier>) {
         let ranks_by_number = self.is_ordered || is_route(number);
         let position = if ranks_by_number { number } else { 0 };
-        (position, self.carrier(number).map(|carrier| carrier.tier))
+        (
+            position,
+            self.carrier(number).map(|transport| transport.tier),
+        )
     }
 }
 
 /// The static properties of a transport.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Carrier {
+pub struct TransportInfo {
     /// The transport's name, as it appears on cards.
     pub name: String,
     /// The kind of path that the transport provides.
@@ -166,7 +169,7 @@ pub struct Carrier {
     pub patience: Duration,
 }
 
-impl Carrier {
+impl TransportInfo {
     /// Describes a transport with the timing of a LAN and the minimum frame size.
     #[must_use]
     pub fn new(name: &str, tier: Tier) -> Self {

@@ -27,7 +27,7 @@ use self::spent::Spent;
 pub use self::ticket::{AccessTicket, InvalidTicket};
 pub use self::wire::Redemption;
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::layer;
 use crate::ledger::Ledger;
 pub use crate::ledger::allowance::Allowance;
@@ -44,17 +44,17 @@ pub enum Request {
     /// Sets an allowance from the settings, which are read again at each start. No reply.
     Configure(String, Allowance),
     /// Queries a peer's balance of a resource: [`Reply::Balance`].
-    Balance(Public, String),
+    Balance(PublicKey, String),
     /// Charges a peer for an amount, once for each key if there is one: [`Reply::Charged`].
-    Charge(Public, String, u64, Option<String>),
+    Charge(PublicKey, String, u64, Option<String>),
     /// Gives a peer extra credit: [`Reply::Granted`].
-    Grant(Public, String, u64),
+    Grant(PublicKey, String, u64),
     /// Signs a ticket for an amount, with a lifetime: [`Reply::Issued`].
     Issue(String, u64, Duration),
     /// Checks a ticket of this peer without spending it: [`Reply::Verdict`].
     Check(AccessTicket),
     /// Spends a ticket of this peer, and credits its holder: [`Reply::Verdict`].
-    Accept(AccessTicket, Option<Public>),
+    Accept(AccessTicket, Option<PublicKey>),
     /// Redeems a ticket at its issuer within a timeout: [`Reply::Verdict`], [`Reply::NoContact`] or
     /// [`Reply::Unanswered`].
     Redeem(AccessTicket, Duration),

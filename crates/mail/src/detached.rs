@@ -20,7 +20,7 @@ use peerglass_core::{Describe, Rng};
 use thiserror::Error;
 
 use crate::config::{Config, Strangers};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::seal::{OpenError, seal_in, sealed_len};
 
@@ -35,7 +35,7 @@ pub const MAX_DATA: usize = 32 << 20;
 #[non_exhaustive]
 pub enum Request {
     /// Encrypts data for a contact.
-    Encrypt(Public, Bytes),
+    Encrypt(PublicKey, Bytes),
     /// Decrypts a ciphertext.
     Decrypt(Bytes),
     /// Signs data.
@@ -61,7 +61,7 @@ pub enum Reply {
 #[non_exhaustive]
 pub struct Decrypted {
     /// The authenticated key of the peer that has encrypted it.
-    pub from: Public,
+    pub from: PublicKey,
     /// The plaintext.
     pub data: Vec<u8>,
 }
@@ -72,7 +72,7 @@ pub struct Decrypted {
 pub enum InvalidData {
     /// The recipient or the sender is not a contact.
     #[error("the peer {0} is not a contact: add its card first")]
-    NoContact(Public),
+    NoContact(PublicKey),
     /// The contact's card has an invalid encryption key.
     #[error("the contact's card has no usable encryption key: ask for a new card")]
     UnusableCard,
@@ -107,7 +107,7 @@ pub enum InvalidData {
 /// # Errors
 ///
 /// [`InvalidData::Signature`] if it has not.
-pub fn verify(signer: Public, data: &[u8], signature: &[u8]) -> Result<(), InvalidData> {
+pub fn verify(signer: PublicKey, data: &[u8], signature: &[u8]) -> Result<(), InvalidData> {
     let is_valid = signer.verify_with_domain(DOMAIN, data, signature);
     is_valid.then_some(()).ok_or(InvalidData::Signature)
 }
@@ -132,7 +132,12 @@ pub(crate) fn handle(mail: &mut Mail, request: Request, config: &Config, rng: &m
     reply.unwrap_or_else(Reply::Invalid)
 }
 
-fn encrypt(mail: &Mail, to: Public, seed: [u8; 32], data: &[u8]) -> Result<Vec<u8>, InvalidData> {
+fn encrypt(
+    mail: &Mail,
+    to: PublicKey,
+    seed: [u8; 32],
+    data: &[u8],
+) -> Result<Vec<u8>, InvalidData> {
     let contact = mail.contacts.get(to).ok_or(InvalidData::NoContact(to))?;
     let secret = mail.identity.secret();
     let key = contact.card.sealing;

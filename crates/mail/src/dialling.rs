@@ -33,7 +33,7 @@ use crate::envelope::{Envelope, Id, Item};
 use crate::frame::{Frame, Message};
 use crate::headers::Headers;
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::layer;
 use crate::mail::Mail;
 use crate::paths::Path;
@@ -79,9 +79,10 @@ impl Dialling {
         self.dials.remove(&tag);
     }
 
-    fn carriers(&self, config: &Config) -> Reply {
+    fn transports(&self, config: &Config) -> Reply {
         let started = (0..=u8::MAX).zip(&config.carriers);
-        let started = started.map(|(at, carrier)| (carrier.clone(), self.down.get(&at).cloned()));
+        let started =
+            started.map(|(at, transport)| (transport.clone(), self.down.get(&at).cloned()));
         Reply::Carriers {
             started: started.collect(),
             unavailable: self.unavailable.clone(),
@@ -135,7 +136,7 @@ impl<P: Host> Layer<'_, P> {
             Request::MaxKeys(max) => self.mail.finished.max_keys = Some(max),
             Request::Found(hints) => self.with_mail(cx, |mail, cx| mail.discover(&hints, cx)),
             Request::Lost(hints) => self.mail.presence.forget(&hints, cx.config()),
-            Request::Carriers => reply(tag, self.state.carriers(cx.config()), cx),
+            Request::Carriers => reply(tag, self.state.transports(cx.config()), cx),
             Request::Card { is_private } => {
                 let has_it = !is_private || cx.config().has_private();
                 let card = has_it.then(|| self.mail.identity.card(is_private).clone());
@@ -174,9 +175,12 @@ impl<P: Host> Layer<'_, P> {
         message: Message,
         cx: &mut Cx<'_, P>,
     ) -> Option<Message> {
-        let carrier = message.carrier;
+        let transport = message.carrier;
         let peer = from;
-        let path = Path { carrier, peer };
+        let path = Path {
+            carrier: transport,
+            peer,
+        };
         let dials = self.state.dials.iter();
         let tags = dials.filter_map(|(tag, dial)| dial.uses(path).then_some(*tag));
         let mut is_withheld = false;
@@ -289,7 +293,7 @@ impl<P: Host> Layer<'_, P> {
         self.finish_dial(tag, checked.map(|()| key), cx);
     }
 
-    fn finish_dial(&mut self, tag: Tag, result: Result<Public, Failure>, cx: &mut Cx<'_, P>) {
+    fn finish_dial(&mut self, tag: Tag, result: Result<PublicKey, Failure>, cx: &mut Cx<'_, P>) {
         self.state.dials.remove(&tag);
         reply(tag, Reply::Dialled(result), cx);
     }
@@ -308,17 +312,17 @@ impl Dial {
         self.paths().any(|candidate| candidate == path)
     }
 
-    fn hints_of(&self, carrier: u8) -> Vec<Hint> {
+    fn hints_of(&self, transport: u8) -> Vec<Hint> {
         let all = self.candidates.iter();
-        let own = all.filter(|(_, path)| path.carrier == carrier);
+        let own = all.filter(|(_, path)| path.carrier == transport);
         own.map(|(hint, _)| hint.clone()).collect()
     }
 
     /// Returns two round trips of the slowest transport, plus a backoff that grows with the age of
     /// the dial.
     fn retry_delay(&self, now: Time, config: &Config) -> Duration {
-        let carriers = self.paths().filter_map(|path| config.carrier(path.carrier));
-        let round_trips = carriers.map(|carrier| carrier.typical.saturating_mul(2));
+        let transports = self.paths().filter_map(|path| config.carrier(path.carrier));
+        let round_trips = transports.map(|transport| transport.typical.saturating_mul(2));
         let delay = round_trips.fold(RETRY, Duration::max);
         let delay = delay.saturating_add(now.since(self.started) / 8);
         delay.min(self.deadline.since(now))
@@ -368,7 +372,7 @@ fn challenge(mail: &mut Mail, card: &Card, id: Id, path: Path, cx: &mut Cx<'_, M
 }
 
 /// Returns whether `key` has authenticated an envelope that names the challenge.
-fn is_proof(mail: &mut Mail, sealed: &[u8], key: Public, challenge: Id) -> bool {
+fn is_proof(mail: &mut Mail, sealed: &[u8], key: PublicKey, challenge: Id) -> bool {
     let names_it = |item: &Item| match item {
         Item::Ack { id, .. } | Item::Response { to: id, .. } => *id == challenge,
         _ => false,

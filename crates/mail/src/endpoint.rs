@@ -267,11 +267,14 @@ impl Protocol for Endpoint {
                 Frame::Here { card, asks, .. } => Some((card.key, *asks)),
                 _ => None,
             };
-            let carrier = message.carrier;
+            let transport = message.carrier;
             let peer = from;
             self.with_mail(cx, |mail, cx| mail.on_message(from, message, cx));
             if let Some((peer_key, asks)) = announced {
-                let path = Path { carrier, peer };
+                let path = Path {
+                    carrier: transport,
+                    peer,
+                };
                 self.stack()
                     .gateways()
                     .on_announcement(peer_key, path, asks, cx);

@@ -15,7 +15,7 @@ use peerglass_core::{Key, Rng};
 
 use crate::card::Card;
 use crate::headers::{Headers, Lane};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// A message id: 16 bytes, the same in every copy on every transport. It is unique but not secret:
 /// the ids for one receiver count up from a random start.
@@ -200,7 +200,7 @@ pub(crate) enum Item {
         /// `None` from versions up to 0.1.1, and if the message is not for the application.
         order: Option<Order>,
         /// The final recipient of a `Kind::Hold` message.
-        to: Option<Public>,
+        to: Option<PublicKey>,
         topic: String,
         body: Bytes,
         headers: Headers,

@@ -8,7 +8,7 @@ use core::time::Duration;
 use peerglass_core::{Cx, Describe, Fields, Time};
 
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::layer;
 pub use crate::mail::admission::Outgoing;
 
@@ -26,7 +26,7 @@ pub enum Command {
         timeout: Option<Duration>,
     },
     /// Refuses the send with this receiver and ticket, if it still waits.
-    StopWaiting(Public, Tag),
+    StopWaiting(PublicKey, Tag),
     /// Rejects a message in the inbox, so that it is redelivered.
     Reject {
         /// The message's inbox number.

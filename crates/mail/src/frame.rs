@@ -274,7 +274,7 @@ static FORMAT: Format = Format(&[
     Known(7, "unit", Holds::Number),
     Known(8, "bytes", Holds::Bytes(Kind::Plain)),
     Known(9, "units", Holds::Bytes(Kind::Plain)),
-    Known(CARRIER, "carrier", Holds::Number),
+    Known(TRANSPORT, "carrier", Holds::Number),
 ]);
 
 static CARD: Format = Format(&[
@@ -291,7 +291,7 @@ static SIGNED: Format = Format(&[
     Known(6, "private", Holds::Flag),
 ]);
 
-const CARRIER: u32 = 15;
+const TRANSPORT: u32 = 15;
 
 impl Codec for Wire {
     type Message = Message;
@@ -307,21 +307,24 @@ impl Codec for Wire {
     fn encode(&self, message: &Message, _: &dyn Directory, out: &mut Vec<u8>) {
         message.frame.put(out);
         if message.carrier != 0 {
-            put_varint_field(out, CARRIER, message.carrier.into());
+            put_varint_field(out, TRANSPORT, message.carrier.into());
         }
     }
 
     fn decode(&self, body: &[u8], _: &mut dyn Directory) -> Result<Message, WireError> {
-        let mut carrier = 0;
+        let mut transport = 0;
         let mut fields = FieldReader::new(body);
         while let Some((field, value)) = fields.next()? {
-            if field == CARRIER {
+            if field == TRANSPORT {
                 let number = u8::try_from(value.varint()?);
-                carrier = number.map_err(|_| WireError::Invalid("no such carrier"))?;
+                transport = number.map_err(|_| WireError::Invalid("no such carrier"))?;
             }
         }
         let frame = Frame::decode(body)?;
-        Ok(Message { carrier, frame })
+        Ok(Message {
+            carrier: transport,
+            frame,
+        })
     }
 }
 
@@ -366,12 +369,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn frames_round_trip(parcel: u64, whole: u32, unit: u32, length in 0..20_000usize, carrier: u8) {
+        fn frames_round_trip(parcel: u64, whole: u32, unit: u32, length in 0..20_000usize, transport: u8) {
             let bytes = Vec::from_iter((0..length).map(|it| it as u8));
             let part = Frame::Part { parcel, whole, unit, bytes: bytes.clone().into(), asks: false };
             for frame in [here(), part, Frame::Got { parcel, units: bytes }] {
                 prop_assert_eq!(frame.encoded_len(), frame.encode().len());
-                let message = Message { carrier, frame };
+                let message = Message { carrier: transport, frame };
                 let mut out = Vec::new();
                 Wire.encode(&message, &SimulatedPeers::default(), &mut out);
                 prop_assert_eq!(Wire.decode(&out, &mut SimulatedPeers::default()), Ok(message));

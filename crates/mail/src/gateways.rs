@@ -54,7 +54,7 @@ use self::uplinks::Uplink;
 use self::wire::Packet;
 pub use self::wire::{MAX_HOPS, reencode};
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::layer;
 use crate::mail::control::Control;
 use crate::paths::is_route;
@@ -69,9 +69,9 @@ pub enum Request {
     /// Ends forwarding.
     Stop,
     /// Makes this peer a client of a contact.
-    Use(Public),
+    Use(PublicKey),
     /// Ends the use of a gateway.
-    Leave(Public),
+    Leave(PublicKey),
     /// Asks for [`Reply::Routes`].
     Routes,
 }
@@ -91,9 +91,9 @@ pub enum Reply {
 #[non_exhaustive]
 pub struct Route {
     /// The destination. It need not be a contact.
-    pub to: Public,
+    pub to: PublicKey,
     /// The gateways, the nearest first.
-    pub via: Vec<Public>,
+    pub via: Vec<PublicKey>,
     /// The sum of the round-trip times that were measured on each link.
     pub rtt: Duration,
     /// Whether a link of the route is on a slow transport.
@@ -107,11 +107,11 @@ pub struct Route {
 #[non_exhaustive]
 pub enum Timer {
     /// A keepalive to this gateway is due, unless a timer with another number has been set since.
-    Hello(Public, u64),
+    Hello(PublicKey, u64),
     /// Frames to this gateway may have gone unanswered.
-    Check(Public),
+    Check(PublicKey),
     /// The wait that this gateway has asked for is over.
-    Retry(Public),
+    Retry(PublicKey),
     /// Changes have been collected for the clients.
     Advertise,
     /// Silent clients are removed, and advertisements that were held back are sent.
@@ -126,7 +126,7 @@ pub(crate) struct Gateways {
     /// `None`: this peer is not a gateway.
     gateway: Option<Gateway>,
     /// The gateways that this peer uses.
-    uplinks: BTreeMap<Public, Uplink>,
+    uplinks: BTreeMap<PublicKey, Uplink>,
     neighbours: Neighbours,
     /// The number of changed cards when clients were last notified of them.
     cards: u64,
@@ -187,7 +187,7 @@ pub(crate) trait Host: layer::Host<Gateways> {
     /// Passes on a signed service record that the gateway `via` has sent.
     fn learn_service(
         layer: &mut Layer<'_, Self>,
-        via: Public,
+        via: PublicKey,
         record: Bytes,
         cx: &mut Cx<'_, Self>,
     );
@@ -196,7 +196,7 @@ pub(crate) trait Host: layer::Host<Gateways> {
         layer: &Layer<'_, Self>,
         is_private: bool,
         now: Time,
-    ) -> Vec<(Public, String, u64, Bytes)>;
+    ) -> Vec<(PublicKey, String, u64, Bytes)>;
 }
 
 type Layer<'a, P> = layer::Layer<'a, Gateways, P>;

@@ -7,7 +7,7 @@ use peerglass_core::{Describe, Fields, Peer};
 
 use crate::card::{Card, Hint};
 use crate::envelope::{Id, Refusal};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::Measured;
 
 /// A message to send.
@@ -55,12 +55,12 @@ pub enum Command {
         is_friend: bool,
     },
     /// Removes a contact and cancels its queued messages. The peer then counts as unknown.
-    Remove(Public),
+    Remove(PublicKey),
     /// Replaces a contact that has lost its key with the owner of `card`. Queued messages keep
     /// their ids and are encrypted for the new key.
     Replace {
         /// The contact's old key.
-        who: Public,
+        who: PublicKey,
         /// The contact's new card.
         card: Card,
     },
@@ -69,14 +69,14 @@ pub enum Command {
         /// The tag to return in the reply.
         tag: u64,
         /// The receiver.
-        to: Public,
+        to: PublicKey,
         /// The message.
         draft: Draft,
     },
     /// Cancels a message, unless it is already delivered.
     Cancel {
         /// The receiver.
-        to: Public,
+        to: PublicKey,
         /// The message's id.
         id: Id,
     },
@@ -87,7 +87,7 @@ pub enum Command {
         /// The tag to return in the reply.
         tag: u64,
         /// The receiver.
-        to: Public,
+        to: PublicKey,
         /// The application-defined topic.
         topic: String,
         /// The payload.
@@ -130,7 +130,7 @@ pub enum State {
     /// A friend stores the message, and forwards it when the receiver is online.
     Held {
         /// The friend that stores the message.
-        by: Public,
+        by: PublicKey,
     },
     /// The message is on the receiver's disk.
     Delivered,
@@ -219,7 +219,7 @@ pub struct Letter {
     /// The message's id.
     pub id: Id,
     /// The authenticated sender.
-    pub from: Public,
+    pub from: PublicKey,
     /// The application-defined topic.
     pub topic: String,
     /// The payload.
@@ -253,7 +253,7 @@ pub enum Event {
         /// The command's tag.
         tag: u64,
         /// The receiver.
-        to: Public,
+        to: PublicKey,
         /// The message's id.
         id: Id,
         /// The delivery state. It may be past `Queued` if the idempotency key was used before.
@@ -269,7 +269,7 @@ pub enum Event {
     /// The delivery state of an outgoing message has changed.
     Progress {
         /// The receiver.
-        to: Public,
+        to: PublicKey,
         /// The message's id.
         id: Id,
         /// The new state.
@@ -282,7 +282,7 @@ pub enum Event {
         /// The number to pass to `Command::Answer`.
         number: u64,
         /// The caller.
-        from: Public,
+        from: PublicKey,
         /// The application-defined topic.
         topic: String,
         /// The payload.
@@ -298,7 +298,7 @@ pub enum Event {
     /// A broadcast has arrived.
     Heard {
         /// The sender.
-        from: Public,
+        from: PublicKey,
         /// The application-defined topic.
         topic: String,
         /// The payload.
@@ -318,7 +318,7 @@ pub enum Event {
         /// Whether the peer has sent a message, which is delivered once the peer is added.
         has_written: bool,
         /// A contact with the same name: either the same user with an old key, or another user.
-        namesake: Option<Public>,
+        namesake: Option<PublicKey>,
     },
     /// The list of contacts.
     People {
@@ -335,9 +335,9 @@ pub enum Timer {
     /// The next presence announcement is due.
     Announce,
     /// A retransmission, probe or search is due for this contact.
-    Person(Public),
+    Person(PublicKey),
     /// The batched acknowledgements for this contact are due.
-    Acks(Public),
+    Acks(PublicKey),
     /// The message with this number has timed out waiting for its predecessor.
     Patience(u64),
     /// The request with this id has timed out.

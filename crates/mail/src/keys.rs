@@ -28,9 +28,9 @@ use x25519_dalek::{X25519_BASEPOINT_BYTES, x25519};
 
 /// A peer's Ed25519 public key, which identifies it regardless of its name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Public([u8; 32]);
+pub struct PublicKey([u8; 32]);
 
-impl Public {
+impl PublicKey {
     /// Creates a key from its 32 bytes.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 32]) -> Self {
@@ -89,13 +89,13 @@ fn labelled(domain: &str, bytes: &[u8]) -> Vec<u8> {
     [domain.as_bytes(), b"\0", bytes].concat()
 }
 
-impl fmt::Display for Public {
+impl fmt::Display for PublicKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&URL_SAFE_NO_PAD.encode(self.0))
     }
 }
 
-impl fmt::Debug for Public {
+impl fmt::Debug for PublicKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Public({})", self.short())
     }
@@ -125,8 +125,8 @@ impl Secret {
         self.key.to_bytes()
     }
 
-    pub(crate) fn public(&self) -> Public {
-        Public(self.key.verifying_key().to_bytes())
+    pub(crate) fn public(&self) -> PublicKey {
+        PublicKey(self.key.verifying_key().to_bytes())
     }
 
     pub(crate) fn sign(&self, bytes: &[u8]) -> [u8; 64] {
@@ -139,7 +139,7 @@ impl Secret {
         self.sign(&labelled(domain, bytes))
     }
 
-    /// Returns the X25519 secret that matches [`Public::to_x25519`].
+    /// Returns the X25519 secret that matches [`PublicKey::to_x25519`].
     pub(crate) fn to_x25519(&self) -> [u8; 32] {
         self.key.to_scalar_bytes()
     }
@@ -305,12 +305,12 @@ mod tests {
     #[test]
     fn the_x25519_forms_of_a_secret_and_its_public_key_match() {
         let (alice, bob) = (Secret::new(&[1; 32]), Secret::new(&[2; 32]));
-        let shared = |secret: &Secret, public: Public| {
+        let shared = |secret: &Secret, public: PublicKey| {
             x25519(secret.to_x25519(), public.to_x25519().unwrap())
         };
         assert_eq!(shared(&alice, bob.public()), shared(&bob, alice.public()));
         assert_eq!(
-            Public::parse(&alice.public().to_string()),
+            PublicKey::parse(&alice.public().to_string()),
             Some(alice.public())
         );
     }
@@ -318,14 +318,17 @@ mod tests {
     #[test]
     fn a_fingerprint_has_128_bits_of_the_hash() {
         // The start of `head -c 32 /dev/zero | sha256sum`.
-        assert_eq!(Public([0; 32]).short(), "66687aadf862bd776c8fc18b8e9f8e20");
+        assert_eq!(
+            PublicKey([0; 32]).short(),
+            "66687aadf862bd776c8fc18b8e9f8e20"
+        );
     }
 
     #[test]
     fn a_weak_key_is_rejected() {
         let mut neutral = [0; 32];
         neutral[0] = 1;
-        assert_eq!(Public(neutral).to_x25519(), None);
+        assert_eq!(PublicKey(neutral).to_x25519(), None);
     }
 
     #[test]

@@ -29,7 +29,7 @@ use peerglass_core::{Cx, Protocol, Saved, Time};
 use self::account::{Account, Balance};
 use self::allowance::Allowance;
 use self::rows::Row;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::sample::Sample;
 
 /// The resource of bytes that a gateway forwards.
@@ -45,13 +45,13 @@ const ACCOUNT_ROW: &str = "account";
 /// The peer that is charged.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Payer {
-    pub(crate) key: Public,
+    pub(crate) key: PublicKey,
     pub(crate) is_untrusted: bool,
 }
 
 impl Payer {
     /// Returns the owner of the bucket that it draws from.
-    fn bucket(self) -> Option<Public> {
+    fn bucket(self) -> Option<PublicKey> {
         (!self.is_untrusted).then_some(self.key)
     }
 }
@@ -72,7 +72,7 @@ struct Resource {
     /// The row of the allowance, if it is stored.
     row: Option<u64>,
     /// By owner. `None` is the bucket that untrusted peers share.
-    accounts: BTreeMap<Option<Public>, Account>,
+    accounts: BTreeMap<Option<PublicKey>, Account>,
     /// The total units charged, for metrics.
     charged: u64,
     refusals: u64,
@@ -171,7 +171,7 @@ impl Ledger {
     fn lower_stored_bound<P: Protocol>(
         &mut self,
         name: &str,
-        owner: Option<Public>,
+        owner: Option<PublicKey>,
         cx: &mut Cx<'_, P>,
     ) {
         let allowance = self.allowance(name);
@@ -187,7 +187,7 @@ impl Ledger {
     /// Adds extra credit, durably.
     pub(crate) fn grant<P: Protocol>(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         name: &str,
         amount: u64,
         cx: &mut Cx<'_, P>,
@@ -199,7 +199,7 @@ impl Ledger {
 
     /// Adds extra credit for a contact's work, up to the size of its bucket. The next checkpoint
     /// stores it.
-    pub(crate) fn reward(&mut self, peer: Public, name: &str, amount: u64, now: Time) {
+    pub(crate) fn reward(&mut self, peer: PublicKey, name: &str, amount: u64, now: Time) {
         if let Some(allowance) = self.allowance(name) {
             let extra = &mut self.account(name, Some(peer), now).balance.extra;
             let room = allowance.contacts.burst.saturating_sub(*extra);
@@ -244,7 +244,7 @@ impl Ledger {
         }
     }
 
-    fn account(&mut self, name: &str, owner: Option<Public>, now: Time) -> &mut Account {
+    fn account(&mut self, name: &str, owner: Option<PublicKey>, now: Time) -> &mut Account {
         let resource = self.resources.entry(name.to_owned()).or_default();
         resource.accounts.entry(owner).or_insert_with(|| {
             self.next_row += 1;
@@ -284,7 +284,7 @@ impl Resource {
 
 fn store<P: Protocol>(
     name: &str,
-    key: Option<Public>,
+    key: Option<PublicKey>,
     account: &mut Account,
     bound: Balance,
     cx: &mut Cx<'_, P>,

@@ -16,7 +16,7 @@
 //!
 //! | term | meaning |
 //! |---|---|
-//! | carrier | a transport: *private* if it hides who talks to whom, and otherwise *plain* |
+//! | private transport | one that hides who talks to whom; any other is *plain* |
 //! | card | a signed contact record; its *edition* is its version, and its *hints* are addresses |
 //! | sealing key | the rotating public key on a card, for which senders encrypt |
 //! | announcement | a periodic `HERE` frame with the sender's card, which may *ask* for a reply |
@@ -143,6 +143,7 @@ pub mod pacing;
 pub mod paging;
 mod paths;
 mod reassembly;
+mod released;
 mod sample;
 mod seal;
 mod send_window;
@@ -152,10 +153,11 @@ pub mod services;
 pub mod subscriptions;
 
 pub use card::{Card, CardError, Hint};
-pub use config::{Carrier, Config, Places, Strangers, Tier};
+pub use config::{Config, Places, Strangers, Tier, TransportInfo};
 pub use envelope::{Id, Refusal};
 pub use frame::{Frame, Message, Wire};
 pub use interface::{Command, Contact, Draft, Event, Letter, State, Timer, Unanswered, Unsent};
-pub use keys::Public;
+pub use keys::PublicKey;
 pub use mail::Mail;
 pub use paths::{Measured, Path};
+pub use released::{Carrier, Public};

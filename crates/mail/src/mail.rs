@@ -62,7 +62,7 @@ use crate::frame::Message;
 use crate::group::Group;
 use crate::headers::Headers;
 use crate::interface::{self, Command, Event, State, Timer, Unsent};
-use crate::keys::{KeyRing, Public};
+use crate::keys::{KeyRing, PublicKey};
 use crate::ledger::Ledger;
 use crate::outbox::{Attributes, Bodies, Draft, Outbox};
 use crate::paging::StartupState;
@@ -97,7 +97,7 @@ pub struct Mail {
     wants: Vec<room::Want>,
     reassembly: Reassembly,
     /// The receiver and the path of each batch that waits for a `GOT`, by its envelope number.
-    batches: BTreeMap<u64, (Public, Path)>,
+    batches: BTreeMap<u64, (PublicKey, Path)>,
     requests: Requests,
     /// The number of items that exceeded a limit, by kind.
     overflows: BTreeMap<&'static str, u64>,
@@ -138,7 +138,7 @@ impl Mail {
 
     /// Returns whether this message was received: it is in the inbox, or was accepted.
     #[must_use]
-    pub fn has(&self, from: Public, id: Id) -> bool {
+    pub fn has(&self, from: PublicKey, id: Id) -> bool {
         self.inbox.has(from, id)
     }
 
@@ -353,7 +353,7 @@ impl Mail {
     fn queue_message(
         &mut self,
         tag: u64,
-        to: Public,
+        to: PublicKey,
         draft: interface::Draft,
         headers: Headers,
         cx: &mut Cx<'_, Self>,
@@ -367,7 +367,7 @@ impl Mail {
         &mut self,
         reserved_id: Option<Id>,
         tag: u64,
-        to: Public,
+        to: PublicKey,
         draft: interface::Draft,
         headers: Headers,
         cx: &mut Cx<'_, Self>,
@@ -433,13 +433,13 @@ impl Mail {
     }
 
     /// Returns the id by which a repetition of this message is recognised, if there is one.
-    fn deduplication_id(&self, to: Public, draft: &interface::Draft) -> Option<Id> {
+    fn deduplication_id(&self, to: PublicKey, draft: &interface::Draft) -> Option<Id> {
         let of_key = || Some(self.id_of_key(to, &draft.topic, draft.key.as_ref()?));
         draft.id.or_else(of_key)
     }
 
     /// Returns the id for an idempotency key, which no other peer can predict.
-    fn id_of_key(&self, to: Public, topic: &str, key: &str) -> Id {
+    fn id_of_key(&self, to: PublicKey, topic: &str, key: &str) -> Id {
         let secret = self.identity.secret().seed();
         let receiver = to.to_bytes();
         let scoped = Id::of(&[&secret, &receiver, key.as_bytes(), topic.as_bytes()]);
@@ -455,7 +455,12 @@ impl Mail {
 
     /// Checks that the receiver is a contact, the message is within the limits, and a suitable
     /// transport is configured.
-    fn check(&self, to: Public, draft: &interface::Draft, config: &Config) -> Result<(), Unsent> {
+    fn check(
+        &self,
+        to: PublicKey,
+        draft: &interface::Draft,
+        config: &Config,
+    ) -> Result<(), Unsent> {
         let contact = self.contacts.get(to).ok_or(Unsent::NoContact)?;
         let length = draft.length();
         let limit = config.max_message();
@@ -518,14 +523,17 @@ impl Mail {
         }
     }
 
-    pub(crate) fn online_contacts(&self, now: Time, config: &Config) -> Vec<Public> {
+    pub(crate) fn online_contacts(&self, now: Time, config: &Config) -> Vec<PublicKey> {
         self.contacts.select_active(|it| it.is_present(now, config))
     }
 
     /// Executes a command. `headers` go with its body, if it has one.
     pub(crate) fn execute(&mut self, command: Command, headers: Headers, cx: &mut Cx<'_, Self>) {
         match command {
-            Command::Announce { carrier, at } => self.set_announce_targets(carrier, at, cx),
+            Command::Announce {
+                carrier: transport,
+                at,
+            } => self.set_announce_targets(transport, at, cx),
             Command::Hints(hints) => self.identity.set_hints(hints, cx),
             Command::Name(name) => self.identity.set_name(name, cx),
             Command::Add { card, is_friend } => self.add_contact(card, Some(is_friend), cx),
@@ -618,9 +626,16 @@ impl Protocol for Mail {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        let carrier = message.carrier;
+        let transport = message.carrier;
         let peer = from;
-        self.receive(Path { carrier, peer }, message.frame, cx);
+        self.receive(
+            Path {
+                carrier: transport,
+                peer,
+            },
+            message.frame,
+            cx,
+        );
     }
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {

@@ -36,7 +36,7 @@ use crate::envelope::{Id, Kind, Refusal};
 use crate::flight::LARGE;
 use crate::headers::{Headers, Lane};
 use crate::interface::State;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paging::{Body, BodyLocation, StartupState};
 
 /// The time for which a finished message is remembered after its expiry.
@@ -53,7 +53,7 @@ const BODY: u32 = 5;
 pub(crate) type QueueKey = (Lane, u64);
 
 /// See [`Attributes::relayed_for`].
-type Relayed = (Public, Option<Id>);
+type Relayed = (PublicKey, Option<Id>);
 
 /// An outgoing message. It dereferences to its attributes.
 #[derive(Clone, Debug, PartialEq)]
@@ -77,7 +77,7 @@ pub(crate) struct Outbox {
     /// The [`index_key`] of each id and alias, with the number of its message.
     ids: BTreeSet<(u64, u64)>,
     /// The messages with [`Attributes::relayed_for`], by that value, receiver and number.
-    relayed: BTreeSet<(Relayed, Public, u64)>,
+    relayed: BTreeSet<(Relayed, PublicKey, u64)>,
     /// The next deadline of each message: its expiry or, once it is finished, its removal.
     deadlines: BTreeSet<(Time, u64)>,
     next: u64,
@@ -91,7 +91,7 @@ pub(crate) struct Outbox {
     /// The bytes of the open messages that are forwarded for other peers.
     held: usize,
     /// The bytes of all open messages, by receiver.
-    bytes_by_receiver: BTreeMap<Public, usize>,
+    bytes_by_receiver: BTreeMap<PublicKey, usize>,
     pub(crate) bodies: Bodies,
 }
 
@@ -120,7 +120,7 @@ impl Outbox {
         self.drafts.get(&number).map(Box::as_ref)
     }
 
-    pub(crate) fn find(&self, to: Public, id: Id) -> Option<u64> {
+    pub(crate) fn find(&self, to: PublicKey, id: Id) -> Option<u64> {
         Some(self.with_id(id).find(|(_, draft)| draft.to == to)?.0)
     }
 
@@ -138,18 +138,18 @@ impl Outbox {
             .filter(move |(_, draft)| draft.ids().any(|it| it == id))
     }
 
-    pub(crate) fn by_id(&self, to: Public, id: Id) -> Option<&Draft> {
+    pub(crate) fn by_id(&self, to: PublicKey, id: Id) -> Option<&Draft> {
         self.get(self.find(to, id)?)
     }
 
     /// Returns whether this message exists and is open.
-    pub(crate) fn is_open(&self, to: Public, id: Id) -> bool {
+    pub(crate) fn is_open(&self, to: PublicKey, id: Id) -> bool {
         let draft = self.find(to, id).and_then(|number| self.get(number));
         draft.is_some_and(|draft| !draft.state.is_final())
     }
 
     /// Returns whether an envelope of `from` was taken for forwarding to `to`.
-    pub(crate) fn has_forwarded(&self, from: Public, to: Public) -> bool {
+    pub(crate) fn has_forwarded(&self, from: PublicKey, to: PublicKey) -> bool {
         let relayed_for = (from, None);
         let theirs = self
             .relayed
@@ -159,11 +159,15 @@ impl Outbox {
     }
 
     /// Returns the friends that were asked to hold a message, and the numbers of those requests.
-    pub(crate) fn hold_requests(&self, to: Public, id: Id) -> impl Iterator<Item = (Public, u64)> {
+    pub(crate) fn hold_requests(
+        &self,
+        to: PublicKey,
+        id: Id,
+    ) -> impl Iterator<Item = (PublicKey, u64)> {
         let relayed_for = (to, Some(id));
         let later = self
             .relayed
-            .range((relayed_for, Public::from_bytes([0; 32]), 0)..);
+            .range((relayed_for, PublicKey::from_bytes([0; 32]), 0)..);
         later
             .take_while(move |entry| entry.0 == relayed_for)
             .map(|&(_, friend, number)| (friend, number))
@@ -188,7 +192,7 @@ impl Outbox {
         self.bytes
     }
 
-    pub(crate) fn bytes_for(&self, to: Public) -> usize {
+    pub(crate) fn bytes_for(&self, to: PublicKey) -> usize {
         self.bytes_by_receiver.get(&to).copied().unwrap_or_default()
     }
 
@@ -312,7 +316,12 @@ impl Outbox {
 
     /// Changes the receiver of one of this peer's own messages, and returns the row to save.
     /// Forwarded envelopes cannot be readdressed, because their senders encrypted them.
-    pub(crate) fn readdress(&mut self, number: u64, to: Public, position: u64) -> Option<Vec<u8>> {
+    pub(crate) fn readdress(
+        &mut self,
+        number: u64,
+        to: PublicKey,
+        position: u64,
+    ) -> Option<Vec<u8>> {
         self.get(number)
             .filter(|draft| draft.kind == Kind::Own && self.find(to, draft.id).is_none())?;
         let mut draft = self.forget(number)?;
@@ -374,7 +383,7 @@ impl Outbox {
     }
 
     /// Returns the number of the message that asked `friend` to hold `draft`.
-    pub(crate) fn hold_request(&self, friend: Public, draft: &Draft) -> Option<u64> {
+    pub(crate) fn hold_request(&self, friend: PublicKey, draft: &Draft) -> Option<u64> {
         let mut requests = self.hold_requests(draft.to, draft.id);
         requests.find_map(|(holder, number)| (holder == friend).then_some(number))
     }
@@ -455,7 +464,7 @@ impl Draft {
     }
 
     fn restore(row: &[u8], bodies: &BTreeMap<u64, Body>) -> Result<Self, WireError> {
-        let key = |bytes: &[u8]| bytes.try_into().map(Public::from_bytes).ok();
+        let key = |bytes: &[u8]| bytes.try_into().map(PublicKey::from_bytes).ok();
         let mut id = None;
         let mut to = None;
         let mut kind = Kind::Own;
@@ -548,12 +557,12 @@ mod tests {
             position: 7,
             finish_order: 3,
             attributes: Arc::new(Attributes {
-                to: Public::from_bytes([id; 32]),
+                to: PublicKey::from_bytes([id; 32]),
                 kind: Kind::Hold,
                 topic: "greeting".to_owned(),
                 is_private: true,
                 state,
-                relayed_for: Some((Public::from_bytes([7; 32]), Some(Id([8; 16])))),
+                relayed_for: Some((PublicKey::from_bytes([7; 32]), Some(Id([8; 16])))),
                 headers: Headers::new(Some("text/plain".to_owned()), Priority::Bulk),
                 is_remembered: false,
                 alias: Some(Id([6; 16])),
@@ -563,7 +572,7 @@ mod tests {
 
     #[test]
     fn a_saved_draft_round_trips() {
-        let by = Public::from_bytes([9; 32]);
+        let by = PublicKey::from_bytes([9; 32]);
         let refused = State::Refused(Refusal::Full);
         for state in [State::Queued, State::Held { by }, refused, State::Expired] {
             let draft = draft(1, state);
@@ -583,9 +592,9 @@ mod tests {
             });
         }
         outbox.set_message_state(0, State::Sent);
-        let to = Public::from_bytes([1; 32]);
+        let to = PublicKey::from_bytes([1; 32]);
         assert_eq!(ids.map(|id| outbox.find(to, id)), [0, 1, 2].map(Some));
-        assert_eq!(outbox.find(Public::from_bytes([2; 32]), ids[0]), None);
+        assert_eq!(outbox.find(PublicKey::from_bytes([2; 32]), ids[0]), None);
         let used = [0, 1, 2].map(|it| Arc::downgrade(&outbox.get(it).unwrap().attributes));
         assert!(!used[0].ptr_eq(&used[1]) && used[1].ptr_eq(&used[2]));
         for number in 0..3 {

@@ -40,14 +40,20 @@ impl Describe for Report {
 
     fn fields(&self, fields: &mut Fields) {
         match *self {
-            Self::Rate { carrier, rate } => {
-                fields.add("carrier", carrier);
+            Self::Rate {
+                carrier: transport,
+                rate,
+            } => {
+                fields.add("carrier", transport);
                 if let Some(rate) = rate {
                     fields.add("rate", rate);
                 }
             }
-            Self::Room { carrier, has_room } => {
-                fields.add("carrier", carrier);
+            Self::Room {
+                carrier: transport,
+                has_room,
+            } => {
+                fields.add("carrier", transport);
                 fields.add("has_room", has_room);
             }
         }
@@ -57,8 +63,14 @@ impl Describe for Report {
 impl Report {
     pub(crate) fn apply(self, mail: &mut Mail) {
         match self {
-            Self::Rate { carrier, rate } => mail.pacer.set_rate(Scope::Carrier(carrier), rate),
-            Self::Room { carrier, has_room } => mail.pacer.set_room(carrier, has_room),
+            Self::Rate {
+                carrier: transport,
+                rate,
+            } => mail.pacer.set_rate(Scope::Carrier(transport), rate),
+            Self::Room {
+                carrier: transport,
+                has_room,
+            } => mail.pacer.set_room(transport, has_room),
         }
     }
 }

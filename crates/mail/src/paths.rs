@@ -45,8 +45,8 @@ pub struct Path {
 }
 
 /// Returns whether a transport number stands for routes.
-pub(crate) const fn is_route(carrier: u8) -> bool {
-    carrier == ROUTE
+pub(crate) const fn is_route(transport: u8) -> bool {
+    transport == ROUTE
 }
 
 /// A path and its measurements.
@@ -99,7 +99,7 @@ impl Measured {
     fn expected(&self, bytes: usize, config: &Config) -> f64 {
         let typical = config
             .carrier(self.path.carrier)
-            .map(|carrier| carrier.typical);
+            .map(|transport| transport.typical);
         let rtt = self.rtt.or(typical).unwrap_or(Duration::from_secs(1));
         let sending = self.rate.map_or(0.0, |rate| bytes as f64 / rate.max(1.0));
         sending + rtt.as_secs_f64() / self.success.max(0.05)
@@ -318,8 +318,8 @@ impl Paths {
     ) -> Option<(Path, Option<Change>)> {
         let best = |suspended: bool| {
             let fits = |known: &&Measured| {
-                let carrier = config.carrier(known.path.carrier);
-                carrier.is_some_and(|carrier| carrier.is_private || !constraints.is_private)
+                let transport = config.carrier(known.path.carrier);
+                transport.is_some_and(|transport| transport.is_private || !constraints.is_private)
                     && known.heard.is_some()
                     && constraints.except != Some(known.path)
                     && known.is_suspended(now) == suspended
@@ -401,7 +401,7 @@ impl Paths {
             Some(rtt) => (rtt * 4).clamp(least, Duration::from_secs(60)),
             None => config
                 .carrier(path.carrier)
-                .map_or(Duration::from_secs(10), |carrier| carrier.patience),
+                .map_or(Duration::from_secs(10), |transport| transport.patience),
         }
     }
 
@@ -417,7 +417,7 @@ impl Paths {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{Carrier, Tier};
+    use crate::config::{Tier, TransportInfo};
 
     const LAN: Path = Path {
         carrier: 0,
@@ -433,15 +433,15 @@ mod tests {
     };
 
     fn config() -> Config {
-        let carrier = |name: &str, tier, is_private| Carrier {
+        let transport = |name: &str, tier, is_private| TransportInfo {
             is_private,
-            ..Carrier::new(name, tier)
+            ..TransportInfo::new(name, tier)
         };
         Config {
             carriers: vec![
-                carrier("lan", Tier::Direct, false),
-                carrier("relay", Tier::Relayed, true),
-                carrier("other", Tier::Direct, false),
+                transport("lan", Tier::Direct, false),
+                transport("relay", Tier::Relayed, true),
+                transport("other", Tier::Direct, false),
             ],
             ..Config::default()
         }

@@ -9,7 +9,7 @@ use peerglass_core::{Peer, Time};
 
 use crate::envelope::{Id, Refusal};
 use crate::frame::UNIT;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::Path;
 
 /// The maximum total size of incomplete envelopes, in bytes.
@@ -36,7 +36,7 @@ struct Partial {
 pub(crate) type Acks = Vec<(Id, Option<Refusal>)>;
 
 /// An envelope's sender, and the acknowledgements sent for it.
-type Acknowledged = (Public, Acks);
+type Acknowledged = (PublicKey, Acks);
 
 /// The result of adding a fragment.
 #[derive(Debug, PartialEq)]
@@ -67,7 +67,7 @@ pub(crate) struct Reassembly {
 
 impl Reassembly {
     /// Remembers the acknowledgements of a completed envelope.
-    pub(crate) fn finish(&mut self, from: Path, envelope_id: u64, peer: Public, acks: Acks) {
+    pub(crate) fn finish(&mut self, from: Path, envelope_id: u64, peer: PublicKey, acks: Acks) {
         self.completed
             .push_back(((from, envelope_id), (peer, acks)));
         if self.completed.len() > MAX_COMPLETED {

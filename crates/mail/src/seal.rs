@@ -36,7 +36,7 @@ use std::sync::Arc;
 use peerglass_core::{Key, noise};
 use snow::{Builder, StatelessTransportState};
 
-use crate::keys::{KeyRing, Public, Secret};
+use crate::keys::{KeyRing, PublicKey, Secret};
 
 const PATTERN: &str = "Noise_X_25519_ChaChaPoly_SHA256";
 const GROUP_PATTERN: &str = "Noise_Xpsk1_25519_ChaChaPoly_SHA256";
@@ -166,7 +166,7 @@ impl Sealer {
 /// A decrypted plaintext and its origin.
 pub(crate) struct Opened {
     /// The authenticated sender.
-    pub(crate) from: Public,
+    pub(crate) from: PublicKey,
     /// The plaintext.
     pub(crate) text: Vec<u8>,
     /// Whether it was encrypted for the current key.
@@ -187,7 +187,7 @@ pub(crate) enum OpenError {
 /// The receiving side of a session, identified by its header.
 #[derive(Clone)]
 struct Session {
-    from: Public,
+    from: PublicKey,
     /// The number of the sealing key.
     key: u64,
     state: Arc<StatelessTransportState>,
@@ -240,7 +240,7 @@ impl Opener {
         secret: &Secret,
         ring: &KeyRing,
         sealed: &[u8],
-        remember: impl FnOnce(Public) -> bool,
+        remember: impl FnOnce(PublicKey) -> bool,
     ) -> Result<Opened, OpenError> {
         let (hint, header, pieces) = split(sealed)?;
         if let Some(known) = self.known.get_mut(header) {
@@ -294,7 +294,7 @@ fn accept_handshake(
             let mut identity = [0; 64];
             let length = noise.read_message(header, &mut identity).ok()?;
             let identity: [u8; 32] = identity[..length].try_into().ok()?;
-            let from = Public::from_bytes(identity);
+            let from = PublicKey::from_bytes(identity);
             // The handshake authenticates an X25519 key. The claimed identity must convert to it.
             let proved = noise.get_remote_static()?.try_into().ok();
             let is_theirs = proved.is_some() && from.to_x25519() == proved;

@@ -60,7 +60,7 @@ pub use self::retry::Retry;
 pub use self::wire::check_decoders;
 use crate::headers::Headers;
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::labels::TOPIC;
 use crate::layer;
 use crate::sample::Sample;
@@ -148,7 +148,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Exchanges records with a contact that was silent until now, or has just become trusted.
-    pub(crate) fn on_reachable(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(crate) fn on_reachable(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         self.publish_to(peer, None, false, cx);
         self.search_at(peer, cx);
     }

@@ -85,7 +85,7 @@ use self::wire::{Member, Notice};
 use crate::envelope::Refusal;
 use crate::headers::Headers;
 use crate::interface::{State, Tag};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::layer;
 use crate::mail::Mail;
 use crate::paging::Rows;
@@ -95,7 +95,7 @@ use crate::sample::Sample;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Timer {
     /// The exchange of subscription lists with this contact is due for maintenance.
-    Exchange(Public),
+    Exchange(PublicKey),
     /// Waiting publications may have timed out at this time.
     Publication(Time),
     /// The members of work queues may be due for a poll.
@@ -124,7 +124,7 @@ pub(crate) struct Subscriptions {
     round_robin: publishing::RoundRobin,
     drops: DropCounts,
     /// The receiver and the topic of each [hint](unmatched) since the start.
-    hints: BTreeSet<(Public, String)>,
+    hints: BTreeSet<(PublicKey, String)>,
     /// The calls that wait until nothing is left to deliver.
     draining: Vec<Tag>,
     /// The number of publications that have arrived for this peer's subscriptions.
@@ -364,7 +364,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Counts the copies that have failed, because no caller watches them.
-    fn note_progress(&mut self, to: Public, state: State, cx: &mut Cx<'_, P>) {
+    fn note_progress(&mut self, to: PublicKey, state: State, cx: &mut Cx<'_, P>) {
         if state == State::Delivered {
             self.state.exchanges.heard(to, cx.now());
             self.recheck_workers_of(to);

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use peerglass_net::carriers::Ble;
-use peerglass_net::{Card, Message, OpenError, Public, Settings};
+use peerglass_net::transports::Ble;
+use peerglass_net::{Card, Message, OpenError, PublicKey, Settings};
 
 use crate::bridge::{Bridge, Switch};
 use crate::thread::Thread;
@@ -214,8 +214,8 @@ async fn start(
     })
 }
 
-fn parse_key(text: &str) -> Result<Public, NetError> {
-    Public::parse(text).ok_or_else(|| invalid("invalid key: pass the text that `add` returned"))
+fn parse_key(text: &str) -> Result<PublicKey, NetError> {
+    PublicKey::parse(text).ok_or_else(|| invalid("invalid key: pass the text that `add` returned"))
 }
 
 fn millis(millis: u32) -> Duration {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use futures::{TryStreamExt, stream};
-use peerglass_net::carriers::WebSocket;
+use peerglass_net::transports::WebSocket;
 use peerglass_net::{Net, Settings};
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use peerglass_net::{Item, Net, Settings, Trouble, World};
+use peerglass_net::{Item, Net, Settings, TransportFault, World};
 
 /// Runs the application. The same code works on a real network and in the simulation.
 async fn hello(net: Net) {
@@ -37,7 +37,7 @@ async fn hello(net: Net) {
 /// Simulates three peers with 50 % packet loss and a crash.
 fn simulate() -> Result<(), String> {
     let mut world = World::new(1);
-    world.trouble("lan", Trouble::Loss(0.5), Duration::from_secs(600));
+    world.trouble("lan", TransportFault::Loss(0.5), Duration::from_secs(600));
     for name in ["alice", "bob", "carol"] {
         world.start(name, hello);
     }

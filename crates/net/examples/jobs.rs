@@ -4,7 +4,7 @@
 use std::pin::pin;
 
 use futures::future::{Either, FutureExt, select, try_join_all, try_join3};
-use peerglass_net::{Net, Payload, Settings, World, carriers::WebSocket, services::Query};
+use peerglass_net::{Net, Payload, Settings, World, services::Query, transports::WebSocket};
 use tokio::{runtime::Runtime, sync::oneshot};
 
 type Result<T = Vec<(u64, String)>> = std::result::Result<T, Box<dyn std::error::Error>>;
@@ -60,12 +60,12 @@ pub(crate) fn simulated() -> Result {
 pub(crate) fn on_sockets() -> Result {
     let (folder, main, doomed) = (tempfile::tempdir()?, Runtime::new()?, Runtime::new()?);
     let start = async |name: &str| -> Result<Net> {
-        let carrier = match name {
+        let transport = match name {
             "queue" | "far" => WebSocket::new(), // Both only dial out, so they cannot connect.
             _ => WebSocket::new().listen("127.0.0.1:0".parse()?).await?,
         };
         let settings = Settings::new(folder.path().join(name)).named(name);
-        Ok(settings.carrier(carrier).start().await?)
+        Ok(settings.carrier(transport).start().await?)
     };
     let [a, b, c, d] = ["queue", "far", "gateway", "ann"].map(|name| main.block_on(start(name)));
     let peers = [a?, b?, c?, d?, doomed.block_on(start("bob"))?];

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use peerglass_core::Save;
-use peerglass_net::carriers::WebSocket;
 use peerglass_net::services::Query;
+use peerglass_net::transports::WebSocket;
 use peerglass_net::{Item, Net, Settings};
 use peerglass_store::SavedFile;
 

@@ -6,8 +6,8 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use peerglass_core::Peer;
 use peerglass_mail::{Hint, Path, Places};
 
-use crate::carrier::Address;
 use crate::handles::Handles;
+use crate::transport::Address;
 
 /// The handle of this peer, which has no address.
 pub(crate) const ME: Peer = Peer(0);
@@ -19,22 +19,22 @@ type Rows = Handles<(u8, Address)>;
 /// held for one operation only.
 #[derive(Clone, Debug)]
 pub(crate) struct Table {
-    carriers: Arc<[String]>,
+    transports: Arc<[String]>,
     rows: Arc<RwLock<Rows>>,
 }
 
 impl Table {
     /// Creates an empty table for the transports with these names.
-    pub(crate) fn new(carriers: Vec<String>) -> Self {
+    pub(crate) fn new(transports: Vec<String>) -> Self {
         Self {
-            carriers: carriers.into(),
+            transports: transports.into(),
             rows: Arc::new(RwLock::new(Handles::starting_at(Peer(ME.0 + 1)))),
         }
     }
 
     /// Returns the handle of an address. `None`: the table is full.
-    pub(crate) fn handle(&self, carrier: u8, address: &Address) -> Option<Peer> {
-        self.write().handle((carrier, Arc::clone(address)))
+    pub(crate) fn handle(&self, transport: u8, address: &Address) -> Option<Peer> {
+        self.write().handle((transport, Arc::clone(address)))
     }
 
     /// Returns the transport and address behind a handle.
@@ -63,10 +63,16 @@ impl Table {
 
 impl Places for Table {
     fn find(&self, hint: &Hint) -> Option<Path> {
-        let at = self.carriers.iter().position(|name| *name == hint.carrier);
-        let carrier = u8::try_from(at?).ok()?;
-        let peer = self.handle(carrier, &hint.address.as_str().into())?;
-        Some(Path { carrier, peer })
+        let at = self
+            .transports
+            .iter()
+            .position(|name| *name == hint.carrier);
+        let transport = u8::try_from(at?).ok()?;
+        let peer = self.handle(transport, &hint.address.as_str().into())?;
+        Some(Path {
+            carrier: transport,
+            peer,
+        })
     }
 }
 
@@ -77,10 +83,13 @@ mod tests {
     #[test]
     fn only_addresses_of_enabled_transports_resolve() {
         let table = Table::new(vec!["lan".to_owned(), "relay".to_owned()]);
-        let find = |carrier: &str| {
-            let carrier = carrier.to_owned();
+        let find = |transport: &str| {
+            let transport = transport.to_owned();
             let address = "there".to_owned();
-            table.find(&Hint { carrier, address })
+            table.find(&Hint {
+                carrier: transport,
+                address,
+            })
         };
         let path = find("relay").unwrap();
         assert_eq!(table.address(path.peer), Some((1, "there".into())));

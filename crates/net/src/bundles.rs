@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 pub use peerglass_mail::bundles::{Exported, Imported, InvalidBundle, MAX_BUNDLE};
 use peerglass_mail::bundles::{Reply, Request};
-use peerglass_mail::{Public, endpoint};
+use peerglass_mail::{PublicKey, endpoint};
 use thiserror::Error;
 
 use crate::net::{Net, Stopped};
@@ -55,7 +55,7 @@ impl Net {
     /// # Errors
     ///
     /// Fails if `to` is not a contact.
-    pub async fn export(&self, to: Public) -> Result<Exported, BundleError> {
+    pub async fn export(&self, to: PublicKey) -> Result<Exported, BundleError> {
         match self.bundles(Request::Export(to)).await? {
             Reply::Exported(exported) => Ok(exported),
             _ => Err(self.stopped().into()),

@@ -23,16 +23,16 @@ use std::time::Duration;
 use peerglass_core::plain::one_line;
 use peerglass_core::redact;
 use peerglass_mail::dialling::{Failure, Reply, Request};
-use peerglass_mail::{Card, Carrier as About, Hint, Public, endpoint};
+use peerglass_mail::{Card, Hint, PublicKey, TransportInfo, endpoint};
 use thiserror::Error;
 
 use self::target::Kind;
 pub use self::target::Target;
-use crate::carriers::covert::Covert;
-use crate::carriers::covert::line::is_line;
 use crate::dispatcher::Call;
 pub use crate::mode::Mode;
 use crate::net::{Net, Stopped};
+use crate::transports::covert::Covert;
+use crate::transports::covert::line::is_line;
 
 /// The default timeout of a dial.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -97,7 +97,7 @@ pub struct TransportStatus {
     /// The transport's name.
     pub name: String,
     /// Its capabilities. `None`: it could not be started, and [`Mode::Hybrid`] went on without it.
-    pub about: Option<About>,
+    pub about: Option<TransportInfo>,
     /// The reason why it cannot be used now. `None`: it is up.
     pub problem: Option<String>,
     /// The size of this peer's anonymity set, if the transport knows it.
@@ -114,7 +114,7 @@ impl Net {
     /// # Errors
     ///
     /// See [`ErrorKind`].
-    pub async fn dial(&self, to: &str) -> Result<Public, ConnectError> {
+    pub async fn dial(&self, to: &str) -> Result<PublicKey, ConnectError> {
         let hints = to.parse::<Target>().map(|target| target.hints());
         let is_slow = |hint: &Hint| SLOW_TRANSPORTS.contains(&&*hint.carrier);
         let is_slow = hints.is_ok_and(|hints| hints.iter().any(is_slow));
@@ -129,11 +129,15 @@ impl Net {
     /// # Errors
     ///
     /// See [`ErrorKind`].
-    pub async fn dial_within(&self, to: &str, timeout: Duration) -> Result<Public, ConnectError> {
+    pub async fn dial_within(
+        &self,
+        to: &str,
+        timeout: Duration,
+    ) -> Result<PublicKey, ConnectError> {
         self.joining(self.dial_target(to, timeout)).await
     }
 
-    async fn dial_target(&self, to: &str, timeout: Duration) -> Result<Public, ConnectError> {
+    async fn dial_target(&self, to: &str, timeout: Duration) -> Result<PublicKey, ConnectError> {
         match to.parse::<Target>()?.0 {
             Kind::Key(key) => self.dial_contact(key, timeout).await,
             Kind::Card(card) => {
@@ -260,7 +264,11 @@ impl Net {
         self.notify_dialling(Request::MaxPeers(max));
     }
 
-    async fn dial_contact(&self, key: Public, timeout: Duration) -> Result<Public, ConnectError> {
+    async fn dial_contact(
+        &self,
+        key: PublicKey,
+        timeout: Duration,
+    ) -> Result<PublicKey, ConnectError> {
         let Err(error) = self.reach(key, timeout).await else {
             return Ok(key);
         };

@@ -23,7 +23,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use peerglass_mail::Public;
+use peerglass_mail::PublicKey;
 pub use peerglass_mail::credits::{AccessTicket, Allowance, CALLS, FORWARDED, HELD, InvalidTicket};
 use peerglass_mail::credits::{Reply, Request};
 use peerglass_mail::endpoint;
@@ -115,7 +115,7 @@ impl Net {
     /// Fails if this peer has stopped.
     pub async fn balance(
         &self,
-        who: Public,
+        who: PublicKey,
         resource: impl Into<String>,
     ) -> Result<Option<u64>, Stopped> {
         match self.credits(Request::Balance(who, resource.into())).await? {
@@ -132,7 +132,7 @@ impl Net {
     /// Fails if the balance does not cover the amount. The error says when it will.
     pub async fn charge(
         &self,
-        who: Public,
+        who: PublicKey,
         resource: impl Into<String>,
         amount: u64,
     ) -> Result<(), ChargeError> {
@@ -147,7 +147,7 @@ impl Net {
     /// As [`Net::charge`]. A refusal does not use up the key.
     pub async fn charge_once(
         &self,
-        who: Public,
+        who: PublicKey,
         resource: impl Into<String>,
         amount: u64,
         key: impl ToString,
@@ -158,7 +158,7 @@ impl Net {
 
     async fn debit(
         &self,
-        who: Public,
+        who: PublicKey,
         resource: String,
         amount: u64,
         key: Option<String>,
@@ -180,7 +180,7 @@ impl Net {
     /// Fails if this peer has stopped.
     pub async fn grant(
         &self,
-        who: Public,
+        who: PublicKey,
         resource: impl Into<String>,
         amount: u64,
     ) -> Result<(), Stopped> {
@@ -224,7 +224,7 @@ impl Net {
     pub async fn accept_ticket(
         &self,
         ticket: &AccessTicket,
-        holder: Option<Public>,
+        holder: Option<PublicKey>,
     ) -> Result<(), TicketError> {
         self.ticket_request(Request::Accept(ticket.clone(), holder))
             .await

@@ -18,7 +18,7 @@
 use bytes::Bytes;
 pub use peerglass_mail::detached::{Decrypted, InvalidData, MAX_DATA};
 use peerglass_mail::detached::{Reply, Request, verify};
-use peerglass_mail::{Public, endpoint};
+use peerglass_mail::{PublicKey, endpoint};
 use thiserror::Error;
 
 use crate::net::{Net, Stopped};
@@ -44,7 +44,11 @@ impl Net {
     /// # Errors
     ///
     /// Fails if `to` is not a contact, or the data is longer than [`MAX_DATA`].
-    pub async fn encrypt(&self, to: Public, data: impl Into<Bytes>) -> Result<Vec<u8>, DataError> {
+    pub async fn encrypt(
+        &self,
+        to: PublicKey,
+        data: impl Into<Bytes>,
+    ) -> Result<Vec<u8>, DataError> {
         match self.detached(Request::Encrypt(to, data.into())).await? {
             Reply::Encrypted(ciphertext) => Ok(ciphertext),
             _ => Err(self.stopped().into()),
@@ -81,7 +85,7 @@ impl Net {
     /// # Errors
     ///
     /// Fails if the signature does not match.
-    pub fn verify(signer: Public, data: &[u8], signature: &[u8]) -> Result<(), InvalidData> {
+    pub fn verify(signer: PublicKey, data: &[u8], signature: &[u8]) -> Result<(), InvalidData> {
         verify(signer, data, signature)
     }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use peerglass_mail::endpoint::{self, Headers, Priority, Reply, Request, Tag};
 use peerglass_mail::flow::{self, Outgoing};
 use peerglass_mail::subscriptions;
-use peerglass_mail::{Card, Command, Contact, Event, Id, Public, State, Unanswered, Unsent};
+use peerglass_mail::{Card, Command, Contact, Event, Id, PublicKey, State, Unanswered, Unsent};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::failure::DialFailure;
@@ -40,7 +40,7 @@ pub(crate) enum Call {
     /// A request to a layer, and where its replies go.
     Request(Tag, Request, mpsc::UnboundedSender<Reply>),
     Send {
-        to: Public,
+        to: PublicKey,
         message: Message,
         reply: oneshot::Sender<Result<Watched, Unsent>>,
     },
@@ -48,14 +48,14 @@ pub(crate) enum Call {
     SendWaiting {
         /// The send's position in the wait queue. The lowest is admitted first.
         ticket: Tag,
-        to: Public,
+        to: PublicKey,
         message: Message,
         timeout: Option<Duration>,
         reply: oneshot::Sender<Result<Watched, Unsent>>,
     },
     /// A request to another peer, and where its response goes.
     Exchange {
-        to: Public,
+        to: PublicKey,
         request: crate::Request,
         reply: oneshot::Sender<Answered>,
     },
@@ -86,7 +86,7 @@ pub(crate) enum Call {
     },
     /// Returns the reasons why a contact could not be dialled.
     Failures {
-        who: Public,
+        who: PublicKey,
         reply: oneshot::Sender<Vec<DialFailure>>,
     },
     /// Another batch of transient publications is queued in `Batches`.
@@ -123,10 +123,10 @@ pub(crate) struct Dispatcher {
     /// The batches that the endpoint has not sent yet.
     taken: BTreeMap<Tag, Taken>,
     on_log: Option<LogHook>,
-    /// The levels and lines that the hook gets when it is set. That is possible only after the start,
-    /// and after a member has joined its group, which takes calls and may cause warnings.
+    /// The levels and lines that the hook gets when it is set. That is possible only after the
+    /// start, and after a member has joined its group, which takes calls and may cause warnings.
     first_lines: Vec<(&'static str, String)>,
-    key: Public,
+    key: PublicKey,
     card: watch::Sender<Card>,
     /// The tag of the latest call. Waiting callers are kept by the tags of their calls.
     last_tag: u64,
@@ -137,11 +137,11 @@ pub(crate) struct Dispatcher {
     contact_lists: BTreeMap<u64, oneshot::Sender<Vec<Contact>>>,
     replies: BTreeMap<Tag, mpsc::UnboundedSender<Reply>>,
     /// The delivery states of sent messages, by recipient and message ID.
-    watched: BTreeMap<(Public, Id), watch::Sender<State>>,
+    watched: BTreeMap<(PublicKey, Id), watch::Sender<State>>,
     /// The size of `watched` at which the messages without a handle are next removed.
     next_sweep: usize,
     /// Maps the old key of each replaced contact to its current key.
-    replaced: BTreeMap<Public, Public>,
+    replaced: BTreeMap<PublicKey, PublicKey>,
 }
 
 /// The action that a driver has to take for a call.
@@ -158,7 +158,7 @@ pub(crate) enum Action {
     /// Reports the size of each transport's anonymity set, if known.
     AnonymitySets(oneshot::Sender<Vec<Option<usize>>>),
     /// Reports why this contact could not be dialled.
-    Failures(Public, oneshot::Sender<Vec<DialFailure>>),
+    Failures(PublicKey, oneshot::Sender<Vec<DialFailure>>),
     Nothing,
     Stop,
 }
@@ -351,7 +351,7 @@ impl Dispatcher {
     }
 
     /// Warns if the application has a handler for a publication that has reached no subscriber.
-    fn check_unmatched(&mut self, from: Public, topic: &str) {
+    fn check_unmatched(&mut self, from: PublicKey, topic: &str) {
         if (self.queues.upgrade()).is_some_and(|it| it.note_unmatched(topic)) {
             self.on_event(endpoint::Event::Warning(format!(
                 "a publication of {} to {topic:?} has reached no subscriber, and this peer's \
@@ -421,7 +421,7 @@ impl Dispatcher {
     }
 
     /// Moves the watchers of messages to `old` over to the contact's new key.
-    fn move_watchers(&mut self, old: Public, new: Public) {
+    fn move_watchers(&mut self, old: PublicKey, new: PublicKey) {
         let current_key = |to| if to == old { new } else { to };
         let watched = std::mem::take(&mut self.watched).into_iter();
         self.watched = watched
@@ -434,7 +434,7 @@ impl Dispatcher {
     }
 
     /// Answers the caller of `send` with the message's id and a receiver of its delivery state.
-    fn queued(&mut self, tag: u64, key: (Public, Id), state: State) {
+    fn queued(&mut self, tag: u64, key: (PublicKey, Id), state: State) {
         if self.watched.len() >= self.next_sweep {
             self.watched.retain(|_, sender| !sender.is_closed());
             self.next_sweep = 2 * self.watched.len();
@@ -450,7 +450,7 @@ impl Dispatcher {
 
     /// Passes a new delivery state to a message's watchers. An expired or cancelled message stays
     /// watched, because it may still be acknowledged.
-    fn progress(&mut self, key: (Public, Id), state: State) {
+    fn progress(&mut self, key: (PublicKey, Id), state: State) {
         if let Some(sender) = self.watched.get(&key)
             && (sender.send(state).is_err() || state == State::Delivered)
         {

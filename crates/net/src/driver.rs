@@ -35,7 +35,6 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use self::link_monitor::LinkMonitor;
 use crate::address_table::{ME, Table};
-use crate::carrier::{Address, Carrier, Signal};
 use crate::clock_steps::StepDetector;
 use crate::connect::Problems;
 use crate::dispatcher::{Action, Call, Dispatcher};
@@ -44,6 +43,7 @@ use crate::handles::held_by;
 use crate::host::Host;
 use crate::log::{TARGET, is_recorded_command, is_recorded_event};
 use crate::metrics::Metrics;
+use crate::transport::{Address, Signal, Transport};
 
 /// Maximum number of inputs from each source that are handled before one disk write.
 const MAX_BATCH: usize = 64;
@@ -80,7 +80,7 @@ enum Input {
 /// The components of a driver.
 pub(crate) struct Parts {
     pub(crate) table: Table,
-    pub(crate) carriers: Vec<Box<dyn Carrier>>,
+    pub(crate) transports: Vec<Box<dyn Transport>>,
     pub(crate) dispatcher: Dispatcher,
     pub(crate) call_receiver: mpsc::UnboundedReceiver<Call>,
     /// Non-urgent calls, which do not wake the driver. They are handled before the next batch of
@@ -114,18 +114,18 @@ pub(crate) struct Driver {
 
 impl Driver {
     pub(crate) fn new(mut host: Host<Endpoint>, mut parts: Parts) -> Self {
-        for (about, carrier) in host.config.carriers.iter_mut().zip(&parts.carriers) {
-            about.frame = carrier.frame_size(None).unwrap_or(about.frame);
+        for (about, transport) in host.config.carriers.iter_mut().zip(&parts.transports) {
+            about.frame = transport.frame_size(None).unwrap_or(about.frame);
         }
         let names = host
             .config
             .carriers
             .iter()
-            .map(|carrier| carrier.name.clone());
+            .map(|transport| transport.name.clone());
         let metrics = Metrics::new(names);
         let recorder = std::mem::replace(&mut parts.recorder, Box::new(peerglass_record::Off));
         Self {
-            monitors: vec![LinkMonitor::default(); parts.carriers.len()],
+            monitors: vec![LinkMonitor::default(); parts.transports.len()],
             parts,
             steps: StepDetector::new(host.now()),
             host,
@@ -170,8 +170,8 @@ impl Driver {
     fn take_first_signals(&mut self) {
         let mut cx = Context::from_waker(Waker::noop());
         let mut signals = Vec::new();
-        for (number, carrier) in (0..).zip(&mut self.parts.carriers) {
-            poll_signals((number, carrier.as_mut()), &mut cx, &mut signals);
+        for (number, transport) in (0..).zip(&mut self.parts.transports) {
+            poll_signals((number, transport.as_mut()), &mut cx, &mut signals);
         }
         for input in signals {
             match input {
@@ -263,7 +263,7 @@ impl Driver {
     async fn next_report(&mut self) {
         poll_fn(|cx| {
             let report = |report| self.waiting.push_back(Input::Link(report));
-            link_monitor::poll_all(&mut self.monitors, &mut self.parts.carriers, cx, report);
+            link_monitor::poll_all(&mut self.monitors, &mut self.parts.transports, cx, report);
             self.waiting
                 .front()
                 .map_or(Poll::Pending, |_| Poll::Ready(()))
@@ -272,8 +272,8 @@ impl Driver {
     }
 
     fn note_overflows(&mut self) {
-        let carriers = self.parts.carriers.iter_mut();
-        for (item, count) in Vec::from_iter(carriers.filter_map(|it| it.take_overflows())) {
+        let transports = self.parts.transports.iter_mut();
+        for (item, count) in Vec::from_iter(transports.filter_map(|it| it.take_overflows())) {
             self.call(Cause::NONE, |peer, cx| peer.note_overflows(item, count, cx));
         }
     }
@@ -290,14 +290,14 @@ impl Driver {
         let mut due = pin!(self.host.due(deadline));
         let Parts {
             call_receiver,
-            carriers,
+            transports,
             ..
         } = &mut self.parts;
         let monitors = &mut self.monitors;
         let early = &mut self.early;
         poll_fn(|cx| {
             let mut inputs = Vec::new();
-            link_monitor::poll_all(monitors, carriers, cx, |it| inputs.push(Input::Link(it)));
+            link_monitor::poll_all(monitors, transports, cx, |it| inputs.push(Input::Link(it)));
             for _ in 0..MAX_BATCH {
                 match call_receiver.poll_recv(cx) {
                     Poll::Ready(Some(Call::Stop)) | Poll::Ready(None) => {
@@ -309,8 +309,8 @@ impl Driver {
                 }
             }
             inputs.append(early);
-            for (number, carrier) in (0..).zip(carriers.iter_mut()) {
-                poll_signals((number, carrier.as_mut()), cx, &mut inputs);
+            for (number, transport) in (0..).zip(transports.iter_mut()) {
+                poll_signals((number, transport.as_mut()), cx, &mut inputs);
             }
             if due.as_mut().poll(cx).is_ready() {
                 inputs.push(Input::Due);
@@ -344,7 +344,7 @@ impl Driver {
                     let announce = self.host.config.announce;
                     let contacts = self.mail().contacts(now, announce);
                     let mut samples = self.host.protocol().samples();
-                    samples.extend(self.parts.carriers.iter().filter_map(|it| sample(&**it)));
+                    samples.extend(self.parts.transports.iter().filter_map(|it| sample(&**it)));
                     let text = self
                         .metrics
                         .text(self.mail().waiting(), &contacts, &samples);
@@ -352,7 +352,7 @@ impl Driver {
                     let _ = reply.send(text);
                 }
                 Action::AnonymitySets(reply) => {
-                    let sets = self.parts.carriers.iter().map(|it| it.anonymity_set());
+                    let sets = self.parts.transports.iter().map(|it| it.anonymity_set());
                     drop(reply.send(sets.collect()));
                 }
                 Action::Failures(contact, reply) => {
@@ -362,7 +362,7 @@ impl Driver {
                     let _ = reply.send(self.failures.explain(contact, &contacts));
                 }
             },
-            Input::Signal(carrier, signal) => self.signal(carrier, signal),
+            Input::Signal(transport, signal) => self.signal(transport, signal),
             Input::Link(report) => {
                 let command = endpoint::Command::Link(report);
                 let cause = self
@@ -402,27 +402,30 @@ impl Driver {
     }
 
     /// Handles a signal of a transport.
-    fn signal(&mut self, carrier: u8, signal: Signal) {
+    fn signal(&mut self, transport: u8, signal: Signal) {
         if !matches!(signal, Signal::Lost(_)) {
             let is_up = !matches!(signal, Signal::Down(_));
-            self.metrics.is_up(carrier, is_up);
-            if is_up && self.down.remove(&carrier) {
-                self.set_problem(carrier, None);
+            self.metrics.is_up(transport, is_up);
+            if is_up && self.down.remove(&transport) {
+                self.set_problem(transport, None);
             }
         }
         match signal {
             Signal::Places(at) => {
                 let at = at
                     .iter()
-                    .filter_map(|at| self.parts.table.handle(carrier, at));
+                    .filter_map(|at| self.parts.table.handle(transport, at));
                 let at = at.collect();
-                self.command(Command::Announce { carrier, at });
+                self.command(Command::Announce {
+                    carrier: transport,
+                    at,
+                });
             }
-            Signal::Hints(hints) => self.set_hints(carrier, hints),
+            Signal::Hints(hints) => self.set_hints(transport, hints),
             Signal::Frame { from, frame } => {
-                self.metrics.received(carrier);
+                self.metrics.received(transport);
                 self.sweep_addresses();
-                let Some(from) = self.parts.table.handle(carrier, &from) else {
+                let Some(from) = self.parts.table.handle(transport, &from) else {
                     return self.command(endpoint::Command::Overflow("address"));
                 };
                 let Ok(read) = Frame::decode_shared(&frame) else {
@@ -430,8 +433,14 @@ impl Driver {
                 };
                 let frame = read;
                 let peer = from;
-                self.failures.remove(Path { carrier, peer });
-                let message = Message { carrier, frame };
+                self.failures.remove(Path {
+                    carrier: transport,
+                    peer,
+                });
+                let message = Message {
+                    carrier: transport,
+                    frame,
+                };
                 let now = self.host.now();
                 let cause = self
                     .log
@@ -442,55 +451,58 @@ impl Driver {
                     });
                 self.call(cause, |mail, cx| mail.on_message(from, message, cx));
             }
-            Signal::Lost(address) => self.on_address_lost(carrier, &address),
+            Signal::Lost(address) => self.on_address_lost(transport, &address),
             Signal::Down(why) => {
-                self.note_fault("carrier", carrier, &why);
-                self.down.insert(carrier);
-                self.set_problem(carrier, Some(why));
+                self.note_fault("carrier", transport, &why);
+                self.down.insert(transport);
+                self.set_problem(transport, Some(why));
             }
         }
     }
 
     /// Reports that a transport is down, or with `None` that it is up again.
-    fn set_problem(&mut self, carrier: u8, problem: Option<String>) {
-        if let Some(about) = self.host.config.carrier(carrier) {
+    fn set_problem(&mut self, transport: u8, problem: Option<String>) {
+        if let Some(about) = self.host.config.carrier(transport) {
             let set = |all: &mut Problems| drop(all.insert(about.name.clone(), problem.clone()));
             self.parts.problems.send_modify(set);
         }
-        self.notify(dialling::Request::CarrierStatus(carrier, problem));
+        self.notify(dialling::Request::CarrierStatus(transport, problem));
     }
 
     /// Handles a lost address, and reports why if dialling it failed.
-    fn on_address_lost(&mut self, carrier: u8, address: &Address) {
-        let link = self.parts.carriers.get_mut(usize::from(carrier));
+    fn on_address_lost(&mut self, transport: u8, address: &Address) {
+        let link = self.parts.transports.get_mut(usize::from(transport));
         let failure = link.and_then(|link| link.take_failure(address));
-        let Some(peer) = self.parts.table.handle(carrier, address) else {
+        let Some(peer) = self.parts.table.handle(transport, address) else {
             return;
         };
         if let Some(failure) = failure {
-            self.metrics.dial_failed(carrier, failure.cause());
-            let path = Path { carrier, peer };
+            self.metrics.dial_failed(transport, failure.cause());
+            let path = Path {
+                carrier: transport,
+                peer,
+            };
             let now = self.host.now();
             // Retries would fill the log with one reason.
             if self.failures.insert(path, now, &failure) {
-                self.note_fault("dial", carrier, &failure.to_string());
+                self.note_fault("dial", transport, &failure.to_string());
             }
             self.notify(dialling::Request::DialFailed(path, failure.to_string()));
         }
         self.handle(Input::Unreachable(peer));
     }
 
-    fn note_fault(&mut self, name: &'static str, carrier: u8, why: &str) {
-        let carrier = self.host.config.carrier(carrier);
-        let carrier = carrier.map_or("?", |carrier| &carrier.name);
-        let detail = format!("{carrier}: {why}").into();
+    fn note_fault(&mut self, name: &'static str, transport: u8, why: &str) {
+        let transport = self.host.config.carrier(transport);
+        let transport = transport.map_or("?", |transport| &transport.name);
+        let detail = format!("{transport}: {why}").into();
         let what = |_: &mut _| What::Fault { name, detail };
         self.log.note(self.host.now(), ME, Cause::NONE, what);
     }
 
     /// Replaces the addresses of one transport on this peer's card.
-    fn set_hints(&mut self, carrier: u8, hints: Vec<String>) {
-        let Some(name) = self.host.config.carriers.get(usize::from(carrier)) else {
+    fn set_hints(&mut self, transport: u8, hints: Vec<String>) {
+        let Some(name) = self.host.config.carriers.get(usize::from(transport)) else {
             return;
         };
         let name = name.name.clone();
@@ -580,37 +592,38 @@ impl Driver {
     }
 
     /// Returns whether the transport can accept a frame now.
-    fn has_room(&mut self, carrier: u8) -> bool {
+    fn has_room(&mut self, transport: u8) -> bool {
         // This frame must not overtake a refused one, even if the transport has room again.
-        let is_refused = |it: &Input| matches!(it, Input::Refused(_, it) if it.carrier == carrier);
+        let is_refused =
+            |it: &Input| matches!(it, Input::Refused(_, it) if it.carrier == transport);
         if self.waiting.iter().any(is_refused) {
             return false;
         }
-        let at = usize::from(carrier);
+        let at = usize::from(transport);
         let both = self
             .monitors
             .get_mut(at)
-            .zip(self.parts.carriers.get_mut(at));
+            .zip(self.parts.transports.get_mut(at));
         both.is_none_or(|(monitor, link)| monitor.admits(link.as_mut()))
     }
 
     /// Reports at once if a transport has room, so that its next frame is sent before any new input
     /// is handled. Otherwise each frame would wait for a disk write of those inputs' saves.
-    fn report_room(&mut self, carrier: u8) {
-        let at = usize::from(carrier);
+    fn report_room(&mut self, transport: u8) {
+        let at = usize::from(transport);
         if let Some((monitor, link)) = self
             .monitors
             .get_mut(at)
-            .zip(self.parts.carriers.get_mut(at))
+            .zip(self.parts.transports.get_mut(at))
         {
             let cx = &mut Context::from_waker(Waker::noop());
             let report = |report| self.waiting.push_back(Input::Link(report));
-            monitor.poll((carrier, link.as_mut()), cx, report);
+            monitor.poll((transport, link.as_mut()), cx, report);
         }
     }
 
     fn send(&mut self, to: Peer, message: &Message, cause: Cause) {
-        let Some((carrier, address)) = self.parts.table.address(to) else {
+        let Some((transport, address)) = self.parts.table.address(to) else {
             return;
         };
         let frame = message.frame.encode();
@@ -621,16 +634,16 @@ impl Driver {
             message: words.describe(message),
             bytes: bytes as u64,
         });
-        let Some(link) = self.parts.carriers.get_mut(usize::from(carrier)) else {
+        let Some(link) = self.parts.transports.get_mut(usize::from(transport)) else {
             return;
         };
         if link.send(&address, frame).is_ok() {
             if let Some(size) = link.frame_size(Some(&address)) {
                 self.call(Cause::NONE, |peer, _| peer.set_frame_size(to, size));
             }
-            return self.metrics.sent(carrier, bytes);
+            return self.metrics.sent(transport, bytes);
         }
-        self.metrics.unsent(carrier);
+        self.metrics.unsent(transport);
         self.log.note_traffic(now, ME, cause, |_| What::Dropped {
             to,
             message: Described::name_of(message),
@@ -642,21 +655,21 @@ impl Driver {
 }
 
 /// Returns a transport's anonymity set as a metric.
-fn sample(carrier: &dyn Carrier) -> Option<endpoint::Sample> {
+fn sample(transport: &dyn Transport) -> Option<endpoint::Sample> {
     let help = "Size of the anonymity set";
-    let size = carrier.anonymity_set()?;
+    let size = transport.anonymity_set()?;
     let sample = endpoint::Sample::gauge("anonymity_set", help, size as f64);
-    Some(sample.with("carrier", &carrier.about().name))
+    Some(sample.with("carrier", &transport.about().name))
 }
 
 /// Appends the signals that a transport has ready, up to [`MAX_BATCH`].
 fn poll_signals(
-    (number, carrier): (u8, &mut dyn Carrier),
+    (number, transport): (u8, &mut dyn Transport),
     cx: &mut Context<'_>,
     inputs: &mut Vec<Input>,
 ) {
     for _ in 0..MAX_BATCH {
-        match carrier.poll(cx) {
+        match transport.poll(cx) {
             Poll::Ready(signal) => inputs.push(Input::Signal(number, signal)),
             Poll::Pending => break,
         }

@@ -73,7 +73,7 @@ pub enum SettingsError {
 }
 
 impl OpenError {
-    pub(crate) fn carrier(name: &str, why: impl Into<String>) -> Self {
+    pub(crate) fn transport(name: &str, why: impl Into<String>) -> Self {
         let name = name.to_owned();
         let why = why.into();
         Self::Carrier { name, why }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use peerglass_core::Time;
 use peerglass_core::plain::one_line;
 use peerglass_core::redact;
-use peerglass_mail::{Contact, Path, Public};
+use peerglass_mail::{Contact, Path, PublicKey};
 use thiserror::Error;
 
-use crate::carrier::Address;
+use crate::transport::Address;
 
 /// Maximum number of addresses whose failure is remembered.
 const MAX_FAILURES: usize = 1_024;
@@ -70,7 +70,7 @@ impl Failures {
 
     /// Returns why `peer` cannot be reached. A contact without an address is reached through
     /// friends, so their failures are the reasons then.
-    pub(crate) fn explain(&self, peer: Public, contacts: &[Contact]) -> Vec<DialFailure> {
+    pub(crate) fn explain(&self, peer: PublicKey, contacts: &[Contact]) -> Vec<DialFailure> {
         let Some(contact) = contacts.iter().find(|contact| contact.card.key == peer) else {
             return Vec::new();
         };

@@ -22,7 +22,7 @@
 //! for the traffic between an inside network and the outside. Nothing here is stored: make these
 //! calls, or give the settings, at every start.
 
-use peerglass_mail::Public;
+use peerglass_mail::PublicKey;
 use peerglass_mail::endpoint::{Reply, Request};
 use peerglass_mail::gateways as layer;
 #[doc(inline)]
@@ -76,12 +76,12 @@ impl Net {
     /// gateway must have this peer as a contact too, or add unknown peers automatically.
     ///
     /// Two gateways that use each other also forward for each other's clients.
-    pub fn use_gateway(&self, gateway: Public) {
+    pub fn use_gateway(&self, gateway: PublicKey) {
         self.notify(Request::Gateways(layer::Request::Use(gateway)));
     }
 
     /// Stops using a gateway, which then no longer advertises this peer.
-    pub fn leave_gateway(&self, gateway: Public) {
+    pub fn leave_gateway(&self, gateway: PublicKey) {
         self.notify(Request::Gateways(layer::Request::Leave(gateway)));
     }
 
@@ -125,13 +125,13 @@ struct AllowKeys {
 
 impl Keys {
     /// Returns the requests that apply these settings to a peer with these transports.
-    pub(crate) fn requests(self, carriers: &[String]) -> Result<Vec<Request>, SettingsError> {
+    pub(crate) fn requests(self, transports: &[String]) -> Result<Vec<Request>, SettingsError> {
         let gateways = keys("use", &self.gateways)?;
         let mut requests: Vec<_> = gateways.into_iter().map(layer::Request::Use).collect();
         let forwards = self.forward;
         let policy = self.federation()?;
         if let Some(policy) = &policy {
-            policy.check(carriers).map_err(invalid)?;
+            policy.check(transports).map_err(invalid)?;
         }
         if forwards {
             requests.push(layer::Request::Start(policy.map(Box::new)));
@@ -175,9 +175,9 @@ impl AllowKeys {
     }
 }
 
-fn keys(name: &str, texts: &[String]) -> Result<Vec<Public>, SettingsError> {
+fn keys(name: &str, texts: &[String]) -> Result<Vec<PublicKey>, SettingsError> {
     let key = |text: &String| {
-        Public::parse(&peerglass_core::pasted::trim(text))
+        PublicKey::parse(&peerglass_core::pasted::trim(text))
             .ok_or_else(|| invalid_value(name, text, "a peer's key, as `key` shows it"))
     };
     texts.iter().map(key).collect()

@@ -21,7 +21,7 @@ use std::future::{pending, poll_fn};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Saved, Time};
+use peerglass_core::{Cx, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 use peerglass_mail::paging::Rows;
 use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
@@ -108,7 +108,7 @@ impl<P: Protocol> Host<P> {
             now: self.clock.now(),
             me: self.me,
             config: &self.config,
-            acquaintances: Acquaintances::derived(0),
+            acquaintances: PeerKeys::derived(0),
             rng: &mut self.rng,
             cause,
             watches_steps: self.watches_steps,

@@ -18,10 +18,8 @@
 //! # Ok(()) }
 //! ```
 //!
-//! [`Transport`], [`TransportInfo`] and [`PublicKey`] also have the older names [`Carrier`],
-//! [`About`] and [`Public`]. The sans-IO protocol in [`peerglass_mail`] selects the transport,
-//! retransmits and encrypts. This crate runs it with sockets, a disk and a clock, or in the
-//! simulator:
+//! The sans-IO protocol in [`peerglass_mail`] selects the transport, retransmits and encrypts. This
+//! crate runs it with sockets, a disk and a clock, or in the simulator:
 //!
 //! ```text
 //!                       application
@@ -67,7 +65,7 @@
 //! | [`gateways`], [`credits`] | live forwarding; allowances and access tickets |
 //! | [`bundles`], [`detached`] | messages as files; encryption and signatures of data |
 //! | `settings`, `mode`, `error` | [`Settings`], from code, a file and the environment; the allowed kinds of transport; the errors of a start |
-//! | [`carrier`], [`carriers`] | the transport trait and its implementations |
+//! | [`transport`], [`transports`] | the transport trait and its implementations |
 //! | [`mesh`], [`mix`] | the drivers of the Bluetooth mesh and of a mix node |
 //! | `driver`, `dispatcher`, `replies` | the event loop; matching of replies to callers |
 //! | `host`, `clock`, `udp` | the timers, storage, clock and UDP sockets that the drivers share |
@@ -79,8 +77,6 @@
 
 mod address_table;
 pub mod bundles;
-pub mod carrier;
-pub mod carriers;
 pub mod chat;
 mod clock;
 mod clock_steps;
@@ -103,16 +99,18 @@ pub mod mix;
 mod mode;
 mod net;
 pub mod payload;
+mod released;
 mod replies;
 pub mod services;
 mod settings;
 pub mod subscriptions;
 pub mod testing;
 pub mod topics;
+pub mod transport;
+pub mod transports;
 mod udp;
 mod world;
 
-pub use carrier::{Address, Carrier, Carrier as Transport, Signal};
 pub use driver::BoxedRecorder;
 pub use error::{OpenError, SettingsError};
 pub use failure::DialFailure;
@@ -127,8 +125,10 @@ pub use net::{
 pub use payload::Payload;
 pub use peerglass_mail::endpoint::Priority;
 pub use peerglass_mail::{
-    Card, CardError, Carrier as About, Carrier as TransportInfo, Config, Contact, Hint, Id, Public,
-    Public as PublicKey, State, Strangers, Tier, Unanswered, Unsent,
+    Card, CardError, Config, Contact, Hint, Id, PublicKey, State, Strangers, Tier, TransportInfo,
+    Unanswered, Unsent,
 };
+pub use released::{About, Carrier, Public, Trouble, carrier, carriers};
 pub use settings::Settings;
-pub use world::{Stuck, Trouble, World};
+pub use transport::{Address, Signal, Transport};
+pub use world::{Stuck, TransportFault, World};

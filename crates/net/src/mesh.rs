@@ -4,7 +4,7 @@
 //! and has two users:
 //!
 //! ```text
-//!   Net ──▶ carriers::Ble ─┐                     ┌─ Bluetooth LE
+//!   Net ──▶ transports::Ble ─┐                     ┌─ Bluetooth LE
 //!                          ├─▶ driver ─▶ Radio ──┤
 //!         chat::MeshChat ──┘    (Mesh)           └─ an application's own
 //! ```

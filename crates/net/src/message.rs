@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use peerglass_mail::endpoint::{Headers, Priority};
-use peerglass_mail::{Card, Draft, Public};
+use peerglass_mail::{Card, Draft, PublicKey};
 
 pub(crate) use self::incoming::id_of;
 pub use self::incoming::{Incoming, Question, Received, ReceivedBroadcast};
@@ -129,7 +129,7 @@ pub enum Item {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broadcast {
     /// The authenticated sender.
-    pub from: Public,
+    pub from: PublicKey,
     /// The broadcast's topic.
     pub topic: String,
     /// The encoded body.
@@ -145,5 +145,5 @@ pub struct Stranger {
     pub has_written: bool,
     /// A contact of the same name. If this is that person with a new key,
     /// [`Net::replace`](crate::Net::replace) redirects the messages that are queued for them.
-    pub namesake: Option<Public>,
+    pub namesake: Option<PublicKey>,
 }

@@ -14,13 +14,13 @@ use prometheus_client::registry::{Registry, Unit};
 const PREFIX: &str = "peerglass_net";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct CarrierLabel {
-    carrier: String,
+struct TransportLabel {
+    transport: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct CauseLabels {
-    carrier: String,
+    transport: String,
     cause: &'static str,
 }
 
@@ -33,13 +33,13 @@ struct StateLabel {
 #[derive(Debug)]
 pub(crate) struct Metrics {
     registry: Registry,
-    carriers: Vec<CarrierLabel>,
-    sent: Family<CarrierLabel, Counter>,
-    sent_bytes: Family<CarrierLabel, Counter>,
-    received: Family<CarrierLabel, Counter>,
-    unsent: Family<CarrierLabel, Counter>,
+    transports: Vec<TransportLabel>,
+    sent: Family<TransportLabel, Counter>,
+    sent_bytes: Family<TransportLabel, Counter>,
+    received: Family<TransportLabel, Counter>,
+    unsent: Family<TransportLabel, Counter>,
     dials_failed: Family<CauseLabels, Counter>,
-    is_up: Family<CarrierLabel, Gauge>,
+    is_up: Family<TransportLabel, Gauge>,
     messages: Family<StateLabel, Counter>,
     messages_received: Counter,
     waiting: Gauge,
@@ -48,11 +48,11 @@ pub(crate) struct Metrics {
 
 impl Metrics {
     /// Creates the metrics for transports with these names.
-    pub(crate) fn new(carriers: impl Iterator<Item = String>) -> Self {
-        let carriers = carriers.map(|carrier| CarrierLabel { carrier });
+    pub(crate) fn new(transports: impl Iterator<Item = String>) -> Self {
+        let transports = transports.map(|transport| TransportLabel { transport });
         let mut metrics = Self {
             registry: Registry::with_prefix(PREFIX),
-            carriers: carriers.collect(),
+            transports: transports.collect(),
             sent: Family::default(),
             sent_bytes: Family::default(),
             received: Family::default(),
@@ -64,8 +64,8 @@ impl Metrics {
             waiting: Gauge::default(),
             online: Gauge::default(),
         };
-        for carrier in &metrics.carriers {
-            metrics.is_up.get_or_create(carrier).set(1);
+        for transport in &metrics.transports {
+            metrics.is_up.get_or_create(transport).set(1);
         }
         metrics.register();
         metrics
@@ -102,35 +102,39 @@ impl Metrics {
         );
     }
 
-    pub(crate) fn sent(&self, carrier: u8, bytes: usize) {
-        if let Some(carrier) = self.carriers.get(usize::from(carrier)) {
-            self.sent.get_or_create(carrier).inc();
-            self.sent_bytes.get_or_create(carrier).inc_by(bytes as u64);
+    pub(crate) fn sent(&self, transport: u8, bytes: usize) {
+        if let Some(transport) = self.transports.get(usize::from(transport)) {
+            self.sent.get_or_create(transport).inc();
+            self.sent_bytes
+                .get_or_create(transport)
+                .inc_by(bytes as u64);
         }
     }
 
-    pub(crate) fn unsent(&self, carrier: u8) {
-        if let Some(carrier) = self.carriers.get(usize::from(carrier)) {
-            self.unsent.get_or_create(carrier).inc();
+    pub(crate) fn unsent(&self, transport: u8) {
+        if let Some(transport) = self.transports.get(usize::from(transport)) {
+            self.unsent.get_or_create(transport).inc();
         }
     }
 
-    pub(crate) fn dial_failed(&self, carrier: u8, cause: &'static str) {
-        if let Some(CarrierLabel { carrier }) = self.carriers.get(usize::from(carrier)).cloned() {
-            let labels = CauseLabels { carrier, cause };
+    pub(crate) fn dial_failed(&self, transport: u8, cause: &'static str) {
+        if let Some(TransportLabel { transport }) =
+            self.transports.get(usize::from(transport)).cloned()
+        {
+            let labels = CauseLabels { transport, cause };
             self.dials_failed.get_or_create(&labels).inc();
         }
     }
 
-    pub(crate) fn received(&self, carrier: u8) {
-        if let Some(carrier) = self.carriers.get(usize::from(carrier)) {
-            self.received.get_or_create(carrier).inc();
+    pub(crate) fn received(&self, transport: u8) {
+        if let Some(transport) = self.transports.get(usize::from(transport)) {
+            self.received.get_or_create(transport).inc();
         }
     }
 
-    pub(crate) fn is_up(&self, carrier: u8, is_up: bool) {
-        if let Some(carrier) = self.carriers.get(usize::from(carrier)) {
-            self.is_up.get_or_create(carrier).set(is_up.into());
+    pub(crate) fn is_up(&self, transport: u8, is_up: bool) {
+        if let Some(transport) = self.transports.get(usize::from(transport)) {
+            self.is_up.get_or_create(transport).set(is_up.into());
         }
     }
 

@@ -1,4 +1,4 @@
-//! Setting up and running a mixnet. Peers use one through [`Mix`](crate::carriers::Mix).
+//! Setting up and running a mixnet. Peers use one through [`Mix`](crate::transports::Mix).
 //!
 //! ```no_run
 //! # async fn operate() -> Result<(), peerglass_net::mix::MixError> {

@@ -4,8 +4,8 @@ use std::str::FromStr;
 
 use peerglass_mail::Tier;
 
-use crate::carrier::Carrier;
 use crate::error::{OpenError, SettingsError};
+use crate::transport::Transport;
 
 /// The transports that need nothing but an IP network.
 pub(crate) const PLAIN: [&str; 3] = ["lan", "libp2p", "websocket"];
@@ -21,7 +21,7 @@ pub enum Mode {
     Hybrid,
     /// Only transports that connect two machines directly, and all of them must start.
     Direct,
-    /// Only mesh transports ([`Carrier::is_mesh`]); by default `ble`.
+    /// Only mesh transports ([`Transport::is_mesh`]); by default `ble`.
     Mesh,
     /// Only transports that hide who talks to whom (`is_private`); by default `tor`. The
     /// peer has an identity of its own: its file opens only in this mode, and this mode opens no
@@ -61,23 +61,23 @@ impl Mode {
     }
 
     /// Fails if `carrier` does not fit this mode.
-    pub(crate) fn check(self, carrier: &dyn Carrier) -> Result<(), OpenError> {
-        let about = carrier.about();
+    pub(crate) fn check(self, transport: &dyn Transport) -> Result<(), OpenError> {
+        let about = transport.about();
         let fits = match self {
             Self::Hybrid => true,
             Self::Direct => about.tier == Tier::Direct,
-            Self::Mesh => carrier.is_mesh(),
+            Self::Mesh => transport.is_mesh(),
             Self::Anonymous => about.is_private,
         };
         fits.then_some(()).ok_or_else(|| self.refuse(&about.name))
     }
 
     /// Returns the error for a transport that does not fit this mode.
-    pub(crate) fn refuse(self, carrier: &str) -> OpenError {
+    pub(crate) fn refuse(self, transport: &str) -> OpenError {
         let mode = self.name();
         let kind = self.kind();
         let why = format!("the mode `{mode}` allows only {kind} transports: remove this one");
-        OpenError::carrier(carrier, why)
+        OpenError::transport(transport, why)
     }
 
     fn kind(self) -> &'static str {

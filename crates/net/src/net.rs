@@ -14,12 +14,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{Either, select};
 use peerglass_mail::endpoint;
-use peerglass_mail::{Card, Command, Contact, Id, Public, Refusal, State, Unanswered, Unsent};
+use peerglass_mail::{Card, Command, Contact, Id, PublicKey, Refusal, State, Unanswered, Unsent};
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot, watch};
 
 pub use self::request::{Answer, Request, RequestError};
-use crate::carriers::covert::Covert;
 use crate::connect::Problems;
 use crate::dispatcher::{AppChannels, Call};
 use crate::failure::DialFailure;
@@ -28,6 +27,7 @@ use crate::message::{Incoming, Item, Message};
 use crate::payload::Payload;
 use crate::subscriptions::Batches;
 use crate::topics::Queues;
+use crate::transports::covert::Covert;
 
 /// The default timeout of a request.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -137,7 +137,7 @@ pub enum TimeoutError {
 #[derive(Clone, Debug)]
 pub struct Sent {
     id: Id,
-    to: Public,
+    to: PublicKey,
     pub(crate) state: watch::Receiver<State>,
     /// The reason why the local peer has failed, once it has.
     end: Arc<OnceLock<String>>,
@@ -152,7 +152,7 @@ impl Sent {
 
     /// Returns the receiver's public key.
     #[must_use]
-    pub fn to(&self) -> Public {
+    pub fn to(&self) -> PublicKey {
         self.to
     }
 
@@ -219,12 +219,12 @@ impl Net {
 
     /// Returns this peer's public key, which identifies it.
     #[must_use]
-    pub fn key(&self) -> Public {
+    pub fn key(&self) -> PublicKey {
         self.card.borrow().key
     }
 
     /// Adds a contact, and returns its public key, by which other methods refer to it.
-    pub fn add(&self, card: Card) -> Public {
+    pub fn add(&self, card: Card) -> PublicKey {
         let key = card.key;
         let is_friend = false;
         self.send_command(Command::Add { card, is_friend });
@@ -233,7 +233,7 @@ impl Net {
 
     /// Adds a contact as a friend, and returns its key. Mutual friends store and forward messages
     /// for each other.
-    pub fn add_friend(&self, card: Card) -> Public {
+    pub fn add_friend(&self, card: Card) -> PublicKey {
         let key = card.key;
         let is_friend = true;
         self.send_command(Command::Add { card, is_friend });
@@ -242,14 +242,14 @@ impl Net {
 
     /// Replaces the contact `who` with `card`, and returns the new key. Queued messages go to the
     /// owner of `card`, so verify out of band that it is the same person.
-    pub fn replace(&self, who: Public, card: Card) -> Public {
+    pub fn replace(&self, who: PublicKey, card: Card) -> PublicKey {
         let key = card.key;
         self.send_command(Command::Replace { who, card });
         key
     }
 
     /// Removes a contact and the messages queued for it.
-    pub fn remove(&self, who: Public) {
+    pub fn remove(&self, who: PublicKey) {
         self.send_command(Command::Remove(who));
     }
 
@@ -274,7 +274,11 @@ impl Net {
     ///
     /// Fails if the receiver is not a contact, the message is too long, or the outbox is full.
     /// [`Net::send_waiting`] waits for room instead.
-    pub async fn send(&self, to: Public, message: impl Into<Message>) -> Result<Sent, SendError> {
+    pub async fn send(
+        &self,
+        to: PublicKey,
+        message: impl Into<Message>,
+    ) -> Result<Sent, SendError> {
         let message = message.into();
         let sent = self.dispatch(|reply| Call::Send { to, message, reply });
         let (id, state) = sent.await??;
@@ -299,7 +303,7 @@ impl Net {
     /// Fails if there is no response. The error indicates whether the request may have run.
     pub async fn request(
         &self,
-        to: Public,
+        to: PublicKey,
         topic: impl Into<String>,
         body: impl Into<Payload>,
     ) -> Result<Bytes, AskError> {
@@ -316,7 +320,7 @@ impl Net {
     /// As [`Net::request`].
     pub async fn ask(
         &self,
-        to: Public,
+        to: PublicKey,
         topic: impl Into<String>,
         body: impl Into<Payload>,
         patience: Duration,
@@ -333,7 +337,7 @@ impl Net {
     /// # Errors
     ///
     /// Fails if the contact does not answer within ten seconds. [`Net::reach`] also reports why.
-    pub async fn connect(&self, to: Public) -> Result<(), AskError> {
+    pub async fn connect(&self, to: PublicKey) -> Result<(), AskError> {
         self.reach(to, DEFAULT_TIMEOUT)
             .await
             .map_err(|why| why.error)
@@ -345,7 +349,7 @@ impl Net {
     ///
     /// Fails if the contact does not answer. The error names each failed dial and its reason, such
     /// as a proxy's refusal or an untrusted certificate.
-    pub async fn reach(&self, to: Public, timeout: Duration) -> Result<(), ReachError> {
+    pub async fn reach(&self, to: PublicKey, timeout: Duration) -> Result<(), ReachError> {
         // A request with an empty topic is a ping, which the remote endpoint answers without its
         // application.
         let Err(error) = self.ask(to, "", Bytes::new(), timeout, true).await else {
@@ -358,7 +362,7 @@ impl Net {
     /// Returns the dials that have failed since the last frame from a contact, the latest for each
     /// address. They explain a request without an answer, or a message that waits. For a contact
     /// without an address they are those of friends. A peer that has stopped has none.
-    pub async fn dial_failures(&self, who: Public) -> Vec<DialFailure> {
+    pub async fn dial_failures(&self, who: PublicKey) -> Vec<DialFailure> {
         let failures = self.dispatch(|reply| Call::Failures { who, reply });
         failures.await.unwrap_or_default()
     }

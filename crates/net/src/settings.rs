@@ -24,9 +24,6 @@ use tokio::sync::{mpsc, watch};
 use self::keys::Tables;
 use self::transports::{Started, Transports};
 use crate::address_table::{ME, Table};
-use crate::carrier::Carrier;
-use crate::carriers::covert::Covert;
-use crate::carriers::{Anywhere, TorOptions};
 use crate::connect::Problems;
 use crate::dispatcher::Dispatcher;
 use crate::driver::{BoxedRecorder, Driver, Parts, deferral};
@@ -35,6 +32,9 @@ use crate::host::Host;
 use crate::log::Log;
 use crate::mode::Mode;
 use crate::net::{Net, Stopped};
+use crate::transport::Transport;
+use crate::transports::covert::Covert;
+use crate::transports::{Anywhere, TorOptions};
 
 /// The timeout for a listener to learn its addresses. libp2p waits up to ten seconds for a relay.
 const LISTEN_TIMEOUT: Duration = Duration::from_secs(15);
@@ -117,7 +117,7 @@ impl Settings {
     /// Adds a custom transport, after those selected by [name](Self::transports). If none is
     /// selected or added, the peer uses the LAN.
     #[must_use]
-    pub fn transport(mut self, transport: impl Carrier + 'static) -> Self {
+    pub fn transport(mut self, transport: impl Transport + 'static) -> Self {
         self.transports.added.push(Box::new(transport));
         self
     }
@@ -136,8 +136,8 @@ impl Settings {
 
     /// The older name of [`transport`](Self::transport).
     #[must_use]
-    pub fn carrier(self, carrier: impl Carrier + 'static) -> Self {
-        self.transport(carrier)
+    pub fn carrier(self, transport: impl Transport + 'static) -> Self {
+        self.transport(transport)
     }
 
     /// Notes that a custom transport failed to start. That is an error, except in hybrid mode.
@@ -309,11 +309,17 @@ impl Settings {
             false => None,
         };
         let Started {
-            carriers,
+            transports,
             unavailable,
         } = transports.open(&file).await?;
-        config.carriers = carriers.iter().map(|carrier| carrier.about()).collect();
-        let names = config.carriers.iter().map(|carrier| carrier.name.clone());
+        config.carriers = transports
+            .iter()
+            .map(|transport| transport.about())
+            .collect();
+        let names = config
+            .carriers
+            .iter()
+            .map(|transport| transport.name.clone());
         let names: Vec<String> = names.collect();
         let (problems, watched) = watch::channel(first_problems(&names, &unavailable));
         let mut requests = transport_requests(max_peers, unavailable);
@@ -341,7 +347,7 @@ impl Settings {
         let (idle_calls, idle_receiver) = mpsc::unbounded_channel();
         let parts = Parts {
             table,
-            carriers,
+            transports,
             dispatcher,
             call_receiver,
             idle_receiver,
@@ -430,7 +436,7 @@ impl Settings {
         let is_used = is_selected && transports.mode.is_none_or(|mode| mode.allows("libp2p"));
         let overrides = is_used.then(|| transports.libp2p.overrides(transports.max_peers));
         let overrides = overrides.transpose();
-        overrides.map_err(|why| OpenError::carrier("libp2p", why))
+        overrides.map_err(|why| OpenError::transport("libp2p", why))
     }
 
     /// Runs the transport `libp2p` on this node, instead of starting one.

@@ -5,7 +5,7 @@
 //! | simulate a network | [`World`](crate::World), with [`for_each_seed`] |
 //! | wait for a condition | [`assert_eventually`] |
 //! | measure throughput and latency | [`Load`] |
-//! | see what a peer sends, or make its transport fail | [`MockCarrier`] |
+//! | see what a peer sends, or make its transport fail | [`MockTransport`] |
 //! | check a custom transport | [`Conformance`] |
 //!
 //! ```
@@ -38,9 +38,12 @@ pub use peerglass_trace::replay::{Replay, Selection};
 
 pub use self::conformance::{Conformance, Rule, Violation};
 pub use self::load::{Load, LoadError, Measurement};
-pub use self::mock::MockCarrier;
+pub use self::mock::MockTransport;
 use crate::Net;
 pub use crate::world::{NoReplay, Packet, Packets};
+
+// A released name.
+pub use MockTransport as MockCarrier;
 
 const SEED_VARIABLE: &str = "PEERGLASS_WORLD_SEED";
 

@@ -2,11 +2,11 @@
 //!
 //! An application uses the same [`Net`] as on real transports, and cannot tell the difference. Here
 //! the simulator runs it in virtual time: a month passes in a second, the same seed gives the same
-//! run, and the test injects faults ([`Trouble`]) when it chooses.
+//! run, and the test injects faults ([`TransportFault`]) when it chooses.
 //!
 //! ```
 //! use std::time::Duration;
-//! use peerglass_net::{Item, Net, Trouble, World};
+//! use peerglass_net::{Item, Net, TransportFault, World};
 //!
 //! /// An application: says thank you for everything.
 //! async fn polite(net: Net) {
@@ -20,7 +20,7 @@
 //!
 //! let mut world = World::new(7);
 //! world.start("bob", polite);
-//! world.trouble("lan", Trouble::Loss(0.4), Duration::from_secs(60));
+//! world.trouble("lan", TransportFault::Loss(0.4), Duration::from_secs(60));
 //! let alice = world.open("alice");
 //! alice.add(world.introduce("alice", "bob"));
 //! let answer = world.run(async move {
@@ -38,8 +38,8 @@
 //! | `collector`, `replay` | the peers' events; recording and replays |
 //! | `executor`, `order` | runs applications in step with the simulator; simultaneous events |
 //!
-//! A *tap* is the simulator's packet hook: it sees each frame, and returns the actions (`Meddling`)
-//! to apply to it. A *replay* is an animated page of a recorded run.
+//! A *tap* is the simulator's packet hook: it sees each frame, and returns the actions
+//! (`Interception`) to apply to it. A *replay* is an animated page of a recorded run.
 
 mod collector;
 mod counts;
@@ -62,9 +62,10 @@ use std::time::Duration;
 
 use peerglass_core::{Key, Peer, Rng, Time};
 use peerglass_mail::endpoint::Endpoint;
-use peerglass_mail::{Card, Carrier as About, Command, Config, Id, Mail, Public, Tier, Wire};
+use peerglass_mail::{Card, Command, Config, Id, Mail, PublicKey, Tier, TransportInfo, Wire};
 use peerglass_sim::{
-    Detection, Frames, Latency, LinkFault, Meddling, Network, PeerFault, RuleId, Simulation, Start,
+    Detection, Frames, Interception, Latency, LinkFault, Network, PeerFault, RuleId, Simulation,
+    Start,
 };
 use tokio::sync::{mpsc, oneshot};
 
@@ -72,7 +73,7 @@ use self::collector::Collector;
 use self::counts::Counts;
 pub use self::executor::Stuck;
 use self::executor::{Running, Task};
-pub use self::faults::Trouble;
+pub use self::faults::TransportFault;
 use self::order::{Arrivals, JITTER};
 pub use self::packets::{Packet, Packets};
 pub use self::replay::NoReplay;
@@ -121,7 +122,7 @@ pub struct World {
     /// The time of the latest [`World::introduce`], whose commands may still be queued.
     introduced: Option<Time>,
     /// The messages that were reported as delivered: sender, receiver, id and time.
-    delivered: Vec<(Peer, Public, Id, Time)>,
+    delivered: Vec<(Peer, PublicKey, Id, Time)>,
 }
 
 impl World {
@@ -129,27 +130,32 @@ impl World {
     /// gives the same run. Seeds other than 0 also vary the order of simultaneous events.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self::with_carriers(seed, vec![About::new("lan", Tier::Direct)])
+        Self::with_carriers(seed, vec![TransportInfo::new("lan", Tier::Direct)])
     }
 
     /// Creates a world with other transports. A frame takes half of its transport's
     /// typical round-trip time.
     #[must_use]
-    pub fn with_carriers(seed: u64, carriers: Vec<About>) -> Self {
+    pub fn with_carriers(seed: u64, transports: Vec<TransportInfo>) -> Self {
         let recording = Recording::default();
         let recorder = Box::new(recording.clone());
         Self {
             recording: Some(recording),
-            ..Self::with(seed, carriers, Config::default(), recorder)
+            ..Self::with(seed, transports, Config::default(), recorder)
         }
     }
 
     /// Like [`World::with_carriers`], with other parameters for all peers, and with a recorder in
     /// place of [`World::replay`].
     #[must_use]
-    pub fn with(seed: u64, carriers: Vec<About>, config: Config, recorder: BoxedRecorder) -> Self {
+    pub fn with(
+        seed: u64,
+        transports: Vec<TransportInfo>,
+        config: Config,
+        recorder: BoxedRecorder,
+    ) -> Self {
         let counts = Counts::default();
-        let topology = Topology::new(carriers, config);
+        let topology = Topology::new(transports, config);
         let network = Network {
             // The packet hook below adds `JITTER` on average, so it is subtracted here.
             latency: Latency::Constant(Duration::from_micros(100).saturating_sub(JITTER)),
@@ -170,16 +176,16 @@ impl World {
         sim.tap(Arc::new(move |packet| {
             let from = packet.from;
             let to = packet.to;
-            let carrier = packet.message.carrier;
+            let transport = packet.message.carrier;
             let mut arrivals = arrivals.lock().unwrap_or_else(PoisonError::into_inner);
             let fault = links
-                .delay(from, to, carrier)
+                .delay(from, to, transport)
                 .map_or(LinkFault::Cut, |delay| {
                     LinkFault::Delay(
-                        delay + arrivals.jitter((from, to, carrier), packet.time + delay),
+                        delay + arrivals.jitter((from, to, transport), packet.time + delay),
                     )
                 });
-            vec![Meddling::Fault(fault)]
+            vec![Interception::Fault(fault)]
         }));
         Self {
             sim,
@@ -213,17 +219,17 @@ impl World {
 
     /// Like [`World::open`], with only these transports, in order of preference. The peer keeps
     /// them over restarts.
-    pub fn open_on(&mut self, name: &str, carriers: &[&str]) -> Net {
-        self.boot(name, Some(carriers))
+    pub fn open_on(&mut self, name: &str, transports: &[&str]) -> Net {
+        self.boot(name, Some(transports))
     }
 
-    fn boot(&mut self, name: &str, carriers: Option<&[&str]>) -> Net {
+    fn boot(&mut self, name: &str, transports: Option<&[&str]>) -> Net {
         let known = self.names.get(name).copied();
         if let Some(peer) = known {
             self.kill(peer);
         }
         let peer = known.unwrap_or(Peer(self.programs.len() as u32));
-        self.topology.boot(peer, name, carriers);
+        self.topology.boot(peer, name, transports);
         self.counts.reset(peer, &self.topology.config(peer));
         if known.is_some() {
             self.inject_fault(peer, PeerFault::Restart { fresh: None });
@@ -265,11 +271,11 @@ impl World {
     }
 
     /// Like [`World::start`], with only these transports, as in [`World::open_on`].
-    pub fn start_on<F>(&mut self, name: &str, carriers: &[&str], app: impl Fn(Net) -> F + 'static)
+    pub fn start_on<F>(&mut self, name: &str, transports: &[&str], app: impl Fn(Net) -> F + 'static)
     where
         F: Future<Output = ()> + 'static,
     {
-        let net = self.open_on(name, carriers);
+        let net = self.open_on(name, transports);
         self.host(name, net, Arc::new(move |net| Box::pin(app(net))));
     }
 

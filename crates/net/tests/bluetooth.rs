@@ -12,7 +12,7 @@ use std::fs;
 use std::time::{Duration, Instant};
 
 use peerglass_ble::Bluetooth;
-use peerglass_net::carriers::Ble;
+use peerglass_net::transports::Ble;
 use peerglass_net::{Item, Net, Settings};
 use tempfile::TempDir;
 

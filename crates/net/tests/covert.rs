@@ -10,9 +10,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use peerglass_net::carriers::WebSocket;
-use peerglass_net::carriers::covert::Covert;
-use peerglass_net::{Carrier, Net, Public, Settings, Signal, Strangers};
+use peerglass_net::transports::WebSocket;
+use peerglass_net::transports::covert::Covert;
+use peerglass_net::{Net, PublicKey, Settings, Signal, Strangers, Transport};
 use tempfile::TempDir;
 
 use self::relay::{Relay, Tap};
@@ -99,7 +99,7 @@ async fn listen(url: &str, covert: &Covert) -> WebSocket {
     listener.await.unwrap()
 }
 
-async fn connect(net: &Net, line: &str) -> Public {
+async fn connect(net: &Net, line: &str) -> PublicKey {
     net.dial_within(line, LIMIT).await.unwrap()
 }
 

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use peerglass_net::bundles::{self, BundleError, InvalidBundle, MAX_BUNDLE};
 use peerglass_net::credits::{Allowance, FORWARDED, HELD, InvalidTicket, TicketError};
-use peerglass_net::{Item, Net, Public, Settings, State, Strangers, Trouble, World};
+use peerglass_net::{Item, Net, PublicKey, Settings, State, Strangers, TransportFault, World};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-fn balance(world: &mut World, net: &Net, who: Public, resource: &str) -> u64 {
+fn balance(world: &mut World, net: &Net, who: PublicKey, resource: &str) -> u64 {
     let balance = world.run(net.balance(who, resource));
     balance.unwrap().unwrap().unwrap()
 }
@@ -26,8 +26,8 @@ fn of_two_holders_one_is_credited_once_despite_loss_duplicates_and_crashes_of_th
         issuer.set_allowance("jobs", Allowance::new(0));
         let ticket = world.run(issuer.issue_ticket("jobs", 5, MINUTE * 60));
         let ticket = ticket.unwrap().unwrap();
-        world.trouble("lan", Trouble::Loss(0.5), MINUTE * 60);
-        world.trouble("lan", Trouble::Doubles(0.5), MINUTE * 60);
+        world.trouble("lan", TransportFault::Loss(0.5), MINUTE * 60);
+        world.trouble("lan", TransportFault::Doubles(0.5), MINUTE * 60);
         let redeem = |holder: &'_ Net| {
             let holder = holder.clone();
             let ticket = ticket.clone();
@@ -139,7 +139,7 @@ fn a_gateway_earns_what_the_destination_acknowledges_and_nothing_for_what_is_los
         10_000
     );
     world.heal("gateway", "bob");
-    world.trouble("lan", Trouble::Doubles(1.0), MINUTE * 60);
+    world.trouble("lan", TransportFault::Doubles(1.0), MINUTE * 60);
     world.run(sent.unwrap().delivered()).unwrap().unwrap();
     world.run_for(MINUTE);
     let earned = balance(&mut world, &alice, gateway.key(), FORWARDED) - 10_000;
@@ -186,7 +186,7 @@ async fn a_settings_file_sets_allowances_and_the_disk_keeps_what_was_used() {
     let path = folder.path().join("peer.toml");
     let table = "carriers = [\"websocket\"]\n[credits.jobs]\nburst = 9\nstranger_burst = 5\n";
     std::fs::write(&path, table).unwrap();
-    let stranger = Public::from_bytes([1; 32]);
+    let stranger = PublicKey::from_bytes([1; 32]);
     for left in [5, 3] {
         let net = Settings::read(&path).unwrap().start().await.unwrap();
         assert_eq!(net.balance(stranger, "jobs").await, Ok(Some(left)));

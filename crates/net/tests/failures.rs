@@ -2,8 +2,8 @@
 
 use std::task::{Context, Poll};
 
-use peerglass_net::carriers::Hub;
-use peerglass_net::{About, Address, Carrier, Settings, Signal, Tier};
+use peerglass_net::transports::Hub;
+use peerglass_net::{Address, Settings, Signal, Tier, Transport, TransportInfo};
 
 use crate::support::in_time;
 
@@ -46,9 +46,9 @@ async fn a_full_disk_is_reported_to_every_caller_and_logged() {
 
 struct Panicking;
 
-impl Carrier for Panicking {
-    fn about(&self) -> About {
-        About::new("panicking", Tier::Direct)
+impl Transport for Panicking {
+    fn about(&self) -> TransportInfo {
+        TransportInfo::new("panicking", Tier::Direct)
     }
 
     fn poll(&mut self, _: &mut Context<'_>) -> Poll<Signal> {

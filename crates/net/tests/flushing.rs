@@ -6,8 +6,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use peerglass_net::carriers::Hub;
 use peerglass_net::credits::{Allowance, InvalidTicket};
+use peerglass_net::transports::Hub;
 use peerglass_net::{Net, Settings};
 use peerglass_store::SavedFile;
 use tempfile::TempDir;

@@ -10,7 +10,7 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use peerglass_net::subscriptions::Subscriber;
-use peerglass_net::{About, Config, Net, Tier, World};
+use peerglass_net::{Config, Net, Tier, TransportInfo, World};
 
 const SECOND: Duration = Duration::from_secs(1);
 const LAN: &[&str] = &["lan"];
@@ -22,21 +22,21 @@ fn world(seed: u64) -> World {
 }
 
 fn world_with(seed: u64, config: Config) -> World {
-    let websocket = About {
+    let websocket = TransportInfo {
         frame: 64 << 10,
         typical: Duration::from_millis(60),
-        ..About::new("websocket", Tier::Direct)
+        ..TransportInfo::new("websocket", Tier::Direct)
     };
-    let carriers = vec![About::new("lan", Tier::Direct), websocket];
+    let transports = vec![TransportInfo::new("lan", Tier::Direct), websocket];
     let recorder = Box::new(peerglass_record::Off);
-    let mut world = World::with(seed, carriers, config, recorder);
+    let mut world = World::with(seed, transports, config, recorder);
     world.set_discovery("websocket", false);
     world
 }
 
-fn member(world: &mut World, name: &str, carriers: &[&str]) -> Net {
+fn member(world: &mut World, name: &str, transports: &[&str]) -> Net {
     world.set_group(name, "family.key");
-    world.open_on(name, carriers)
+    world.open_on(name, transports)
 }
 
 /// Accepts the publications that have arrived, and returns their texts.

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use peerglass_core::Rng;
 use peerglass_core::wire::FieldReader;
-use peerglass_net::{Item, Message, Net, Public, SendError, Settings, Strangers, Unsent};
+use peerglass_net::{Item, Message, Net, PublicKey, SendError, Settings, Strangers, Unsent};
 use peerglass_store::SavedFile;
 
 /// The variable that selects the role of a child process.
@@ -226,7 +226,7 @@ fn inbox_of(database: &Path) -> BTreeSet<String> {
     bodies
 }
 
-async fn first_contact(net: &Net) -> Public {
+async fn first_contact(net: &Net) -> PublicKey {
     loop {
         match net.people().await.unwrap().first() {
             Some(other) => break other.card.key,
@@ -236,7 +236,7 @@ async fn first_contact(net: &Net) -> Public {
 }
 
 /// Sends numbered messages, resuming after a kill, and records which were delivered.
-async fn write(net: Net, other: Public, pause: Duration, folder: &Path) {
+async fn write(net: Net, other: PublicKey, pause: Duration, folder: &Path) {
     let [said, delivered] = ["said", "delivered"].map(|file| folder.join(file));
     for number in lines(&said).len().. {
         // A sender that is killed before it records the number sends it again under the same

@@ -4,7 +4,6 @@
 mod addresses;
 mod anonymous;
 mod bluetooth;
-mod carriers;
 mod covert;
 mod credits;
 mod delivery;
@@ -23,3 +22,4 @@ mod subscriptions;
 mod support;
 mod together;
 mod tor;
+mod transports;

@@ -3,9 +3,9 @@
 mod bad_input;
 mod testbed;
 
-use peerglass_net::carriers::Mix;
-use peerglass_net::testing::{Conformance, MockCarrier};
-use peerglass_net::{Carrier, Message, Net, Priority, Signal};
+use peerglass_net::testing::{Conformance, MockTransport};
+use peerglass_net::transports::Mix;
+use peerglass_net::{Message, Net, Priority, Signal, Transport};
 
 use self::testbed::{FAST, HOUR, SHORT_EPOCH, SLOW, Testbed};
 use crate::support::{LIMIT, deliver, introduce, receive, until};
@@ -138,7 +138,7 @@ async fn an_address_is_shared_neither_with_a_private_transport_nor_with_a_new_da
 #[tokio::test]
 async fn it_takes_over_from_a_direct_transport_and_urgent_messages_overtake_bulk() {
     let bed = Testbed::start(FAST, HOUR).await;
-    let direct = MockCarrier::default();
+    let direct = MockTransport::default();
     let mocks = [direct.peer(), direct];
     let alice = bed
         .settings("alice", "")

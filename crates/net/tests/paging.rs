@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use peerglass_net::carriers::Hub;
 use peerglass_net::subscriptions::{Subscribe, Subscriber};
+use peerglass_net::transports::Hub;
 use peerglass_net::{Net, Redelivery, Settings};
 
 use crate::support::{in_time, introduce, until};

@@ -24,7 +24,7 @@ mod witnesses;
 
 use std::time::Duration;
 
-use peerglass_mail::{Carrier as About, Config, Tier};
+use peerglass_mail::{Config, Tier, TransportInfo};
 use peerglass_net::subscriptions::{Subscribe, Subscriber};
 use peerglass_net::{Message, Net, World};
 use peerglass_record::Off;
@@ -47,10 +47,10 @@ impl Scene {
 
     /// Creates a scene on one transport, called `lan`, without a recording.
     fn on(seed: u64, frame: usize, round_trip: Duration) -> Self {
-        let lan = About {
+        let lan = TransportInfo {
             frame,
             typical: round_trip,
-            ..About::new("lan", Tier::Direct)
+            ..TransportInfo::new("lan", Tier::Direct)
         };
         Self::of(World::with(
             seed,

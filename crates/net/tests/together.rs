@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use peerglass_net::carriers::Hub;
+use peerglass_net::transports::Hub;
 use peerglass_net::{
-    About, AskError, Item, Message, Net, SendError, Settings, State, Tier, Unanswered, Unsent,
+    AskError, Item, Message, Net, SendError, Settings, State, Tier, TransportInfo, Unanswered,
+    Unsent,
 };
 use tempfile::TempDir;
 
@@ -22,7 +23,7 @@ struct Two {
 async fn two() -> Two {
     let direct = Hub::default();
     let folder = tempfile::tempdir().unwrap();
-    let relay = Hub::like(About::new("relay", Tier::Relayed));
+    let relay = Hub::like(TransportInfo::new("relay", Tier::Relayed));
     let alice = start("alice", &folder, &[&direct, &relay]).await;
     let bob = start("bob", &folder, &[&direct, &relay]).await;
     introduce(&alice, &bob);

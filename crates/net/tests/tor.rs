@@ -10,8 +10,8 @@ mod network;
 use std::path::Path;
 use std::time::Duration;
 
-use peerglass_net::carriers::TorOptions;
 use peerglass_net::connect::Mode;
+use peerglass_net::transports::TorOptions;
 use peerglass_net::{Net, Settings, Strangers};
 
 use crate::support::problem;

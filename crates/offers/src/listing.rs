@@ -298,7 +298,7 @@ impl Codec for Wire {
 #[cfg(test)]
 mod tests {
     use peerglass_core::codec::SimulatedPeers;
-    use peerglass_core::{Acquaintances, Effect, Rng, Time};
+    use peerglass_core::{Effect, PeerKeys, Rng, Time};
 
     use super::*;
     use crate::Item;
@@ -320,7 +320,7 @@ mod tests {
         let mut effects = Vec::new();
         let mut rng = Rng::new(1);
         let config = Config::default();
-        let known = Acquaintances::derived(1);
+        let known = PeerKeys::derived(1);
         let mut cx = Cx::new(Time::ZERO, Peer(0), &config, known, &mut rng, &mut effects);
         call(listing, &mut cx);
         effects

@@ -421,7 +421,7 @@ fn message(rng: &mut Rng) -> Message {
 
 #[test]
 fn random_messages_neither_panic_nor_authenticate() {
-    use peerglass_core::{Acquaintances, Cx, Effect, Protocol};
+    use peerglass_core::{Cx, Effect, PeerKeys, Protocol};
     let config = Config::default();
     for seed in test_support::seeds(0..100) {
         let mut one = Handover::default();
@@ -430,7 +430,7 @@ fn random_messages_neither_panic_nor_authenticate() {
         for second in 0..50 {
             let now = Time::from_secs(second * 3);
             let mut peer_rng = Rng::new(seed);
-            let known = Acquaintances::derived(1);
+            let known = PeerKeys::derived(1);
             let mut cx = Cx::new(now, Peer(0), &config, known, &mut peer_rng, &mut effects);
             if second == 0 {
                 let (code, seed): (Code, _) = (CODE.parse().unwrap(), Seed([1; 32]));

@@ -6,7 +6,7 @@
 //! stands for joining and membership changes. `cx.link_step` records a step that changes the
 //! topology, and `Protocol::show` reports a peer's state to the viewer that replays a run.
 //!
-//! A `Peer` is a local *handle* for a peer. `Acquaintances` maps handles to keys, and a codec's
+//! A `Peer` is a local *handle* for a peer. `PeerKeys` maps handles to keys, and a codec's
 //! `Directory` maps them to ids and addresses. A *point* is the first 64 bits of a key
 //! (`key_high`), and `Position` gives the points of this peer and of others. A codec's `Format`
 //! lists its protobuf fields for packet inspection, each as `Known(number, name, type)`.

@@ -3,13 +3,13 @@
 //! A *point* is the first 64 bits of a key, for which collisions are negligible. Each protocol
 //! defines its own distance metric on points.
 
-use peerglass_core::{Acquaintances, Cx, Key, Peer, Protocol};
+use peerglass_core::{Cx, Key, Peer, PeerKeys, Protocol};
 
 /// A peer's position, with the peer table that gives the positions of others.
 #[derive(Clone, Copy)]
 pub(crate) struct Position<'a> {
     pub(crate) me: Peer,
-    pub(crate) known: Acquaintances<'a>,
+    pub(crate) known: PeerKeys<'a>,
 }
 
 impl<'a> Position<'a> {

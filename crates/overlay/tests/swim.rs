@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use peerglass_core::codec::{Codec, SimulatedPeers};
-use peerglass_core::{Acquaintances, Cx, Outcome, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Outcome, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_overlay::Swim;
 use peerglass_overlay::swim::{
     Belief, Body, Command, Config, Event, Message, News, Status, Timer, Wire,
@@ -245,7 +245,7 @@ fn random_messages_cause_no_panic() {
             let now = Time::from_secs(second);
             let mut peer_rng = Rng::new(seed);
             let me = Peer(0);
-            let known = Acquaintances::derived(1);
+            let known = PeerKeys::derived(1);
             let mut outcome = Outcome::default();
             let mut cx = Cx::new(now, me, &config, known, &mut peer_rng, &mut outcome);
             if rng.chance(0.2) {

@@ -1,12 +1,12 @@
 //! Model checking of protocols written in Python.
 //!
-//! The terms are those of `peerglass_check`. A *path* is a run as a list of events (`Moment`), and
-//! a `Surprise` is an injected fault. A run is saved as a *script*: a list of *cues*, each of which
-//! selects one event. To *follow* a script is to repeat it, and a *recheck* also tries similar
-//! runs, for a changed protocol. A handler call has one *outcome* for each sequence of its random
-//! choices, and a *salt* varies its RNG seed. A run is *cut* if a limit ends it before its
-//! invariants are decided. A message is *cut off* if it is lost in its sender's crash. A *gap* is a
-//! reason why the search did not cover every behaviour.
+//! The terms are those of `peerglass_check`. A *path* is a run as a list of events (`Moment`). A
+//! run is saved as a *script*: a list of *cues*, each of which selects one event. To *follow* a
+//! script is to repeat it, and a *recheck* also tries similar runs, for a changed protocol. A
+//! handler call has one *outcome* for each sequence of its random choices, and a *salt* varies its
+//! RNG seed. A run is *cut* if a limit ends it before its invariants are decided. A message is *cut
+//! off* if it is lost in its sender's crash. A *gap* is a reason why the search did not cover every
+//! behaviour.
 //!
 //! A *view* is a peer's state and events, as an invariant gets them. A *join* is the command that
 //! gives a new peer its contacts. A *probe* repeats a handler call to test that it is
@@ -33,8 +33,8 @@ use std::sync::Arc;
 
 use peerglass_check::hunt::{hunt, recheck};
 use peerglass_check::path::{Detail, What};
-use peerglass_check::search::{Aborted, Exploration, Law};
-use peerglass_check::{Gap, Model, Moment, Surprise, View, explore_under};
+use peerglass_check::search::{Aborted, Exploration, Invariant};
+use peerglass_check::{Gap, InjectedFault, Model, Moment, View, explore_under};
 use peerglass_core::Key;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -43,7 +43,7 @@ use pyo3::types::{IntoPyDict, PyDict, PyString};
 use crate::class::{Class, Setup};
 use crate::data::Data;
 use crate::error::{PeerglassError, is_interrupt};
-use crate::laws::{judge, seen, world};
+use crate::invariants::{judge, seen, world};
 use crate::protocol::{ClassEvent, ClassMessage};
 use crate::subject::wire_len;
 use global_rngs::GlobalRngs;
@@ -385,8 +385,9 @@ impl ClassSystem {
     ) -> Result<Exploration<Self>, Aborted<Self>> {
         let class = &self.class;
         let goal = self.goal.as_ref();
-        let always: Law<'_, Self> = &mut |views| self.evaluate(py, &class.laws, goal, views);
-        let resting: Law<'_, Self> = &mut |views| self.evaluate(py, &class.at_rest, None, views);
+        let always: Invariant<'_, Self> = &mut |views| self.evaluate(py, &class.laws, goal, views);
+        let resting: Invariant<'_, Self> =
+            &mut |views| self.evaluate(py, &class.at_rest, None, views);
         let at_rest = (!class.at_rest.is_empty()).then_some(resting);
         let go_on = |count: u64| match self.must_stop() {
             true => Ok(false),
@@ -627,7 +628,7 @@ impl ClassSystem {
         dict.set_item("value", value)?;
         let surprise = moment.surprise.filter(|_| !detail.is_cut_off);
         let partition = detail.is_partitioned.then_some("partition");
-        dict.set_item("surprise", partition.or(surprise.map(Surprise::name)))?;
+        dict.set_item("surprise", partition.or(surprise.map(InjectedFault::name)))?;
         let sent = moment
             .sent
             .iter()

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
-use peerglass_core::{Acquaintances, Describe, Key, Peer, Rng};
+use peerglass_core::{Describe, Key, Peer, PeerKeys, Rng};
 use peerglass_lab::scenario::Behaviour;
 use peerglass_lab::stepping::{Messages, Response};
 use pyo3::prelude::*;
@@ -70,7 +70,7 @@ impl ClassMessages {
 type Parts = (u64, Vec<u32>, Option<Vec<u8>>, Vec<u32>);
 
 impl Messages<ClassMessage> for ClassMessages {
-    fn query(&self, message: &ClassMessage, _: Acquaintances<'_>) -> Option<(u64, Key)> {
+    fn query(&self, message: &ClassMessage, _: PeerKeys<'_>) -> Option<(u64, Key)> {
         let (id, key) = self.with(message, |module, message| {
             module.call_method1("query", (message,))?.extract()
         })?;

@@ -1,7 +1,7 @@
 //! Records the checker's counterexample like any other run.
 //!
 //! The counterexample is a *path* of events. Each has a `Moment` (the event and the peer's
-//! reaction), a `Detail` (further data for replays) and possibly a `Surprise` (an injected fault).
+//! reaction), a `Detail` (further data for replays) and possibly an `InjectedFault`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use peerglass_archive::Recording;
 use peerglass_check::path::Detail;
-use peerglass_check::{Moment, Surprise, path};
+use peerglass_check::{InjectedFault, Moment, path};
 use peerglass_core::codec::Codec;
-use peerglass_core::{Acquaintances, Peer, Show, Shown, Time};
+use peerglass_core::{Peer, PeerKeys, Show, Shown, Time};
 use peerglass_trace::replay::COUNTEREXAMPLE;
 use peerglass_trace::{Capture, Cause, DropCause, Journal, RunHeader, What};
 use pyo3::prelude::*;
@@ -48,7 +48,7 @@ pub(crate) fn record(
     for (moment, detail) in path.iter().zip(details) {
         run.now += STEP;
         let cause = run.event(system, moment, detail);
-        let is_handled = run.is_up[moment.peer] && moment.surprise != Some(Surprise::Lost);
+        let is_handled = run.is_up[moment.peer] && moment.surprise != Some(InjectedFault::Lost);
         if is_handled {
             run.steps(system, moment, detail, cause);
         }
@@ -133,7 +133,7 @@ impl Run {
     fn arrive(
         &mut self,
         packet: (usize, usize, Data),
-        surprise: Option<Surprise>,
+        surprise: Option<InjectedFault>,
         detail: &Detail,
     ) -> Cause {
         let mut equal = (0..self.in_flight.len()).filter(|at| self.in_flight[*at].0 == packet);
@@ -144,7 +144,7 @@ impl Run {
             equal.next()
         };
         let cause = match at {
-            Some(at) if surprise == Some(Surprise::Copied) => self.in_flight[at].1,
+            Some(at) if surprise == Some(InjectedFault::Copied) => self.in_flight[at].1,
             Some(at) => self.in_flight.remove(at).1,
             None => Cause::NONE,
         };
@@ -152,7 +152,7 @@ impl Run {
         let to = Peer(packet.1 as u32);
         let class_message = ClassMessage::of(packet.2);
         let bytes = self.wire.wire_len(&class_message);
-        let lost = (surprise == Some(Surprise::Lost)).then_some(match detail.is_partitioned {
+        let lost = (surprise == Some(InjectedFault::Lost)).then_some(match detail.is_partitioned {
             true => DropCause::Fault,
             false => DropCause::Loss,
         });
@@ -210,7 +210,7 @@ impl Run {
             });
         };
         let record = |mut told| self.journal.note_step(now, me, cause, &mut told);
-        self.shown[moment.peer].update(now, me, Acquaintances::derived(0), fields, record);
+        self.shown[moment.peer].update(now, me, PeerKeys::derived(0), fields, record);
         listed
     }
 

@@ -5,11 +5,11 @@
 //! `python/peerglass`, which imports this module as `peerglass._native`. Long calls release the GIL
 //! and periodically check for signals such as Ctrl-C.
 //!
-//! In this crate's names, a *class* is a user's Python protocol, an *ask* is a numbered command
-//! from a peer's application, and a *law* is an invariant. A *step* is a decision that a handler
-//! records for traces. A *hunt* is a random search, and a *gap* is a reason why a search skipped
-//! runs. `says` is the text of an invariant or of its violation, and `told` holds the events that a
-//! peer has emitted to its application. A run is *at rest* when it is quiescent.
+//! In this crate's names, a *class* is a user's Python protocol, and an *ask* is a numbered command
+//! from a peer's application. A *step* is a decision that a handler records for traces. A *hunt* is
+//! a random search, and a *gap* is a reason why a search skipped runs. `says` is the text of an
+//! invariant or of its violation, and `told` holds the events that a peer has emitted to its
+//! application. A run is *at rest* when it is quiescent.
 //!
 //! The *lab* (`peerglass_lab`) runs scenarios, and a *subject* is its adapter for one protocol.
 //! `Heard` is its simulated application, which collects a peer's events, and `Seen` a finished run.
@@ -48,8 +48,8 @@ mod forgery;
 mod found;
 mod history;
 mod interrupt;
+mod invariants;
 mod key_path;
-mod laws;
 mod ledger;
 mod message;
 #[cfg(feature = "net")]
@@ -173,7 +173,7 @@ mod _native {
         super::call::finish_callbacks_at_exit(module.py())?;
         #[cfg(feature = "net")]
         super::net::register(module)?;
-        module.add("BARE_ASSERTION", super::laws::BARE_ASSERTION)?;
+        module.add("BARE_ASSERTION", super::invariants::BARE_ASSERTION)?;
         module.add("__version__", env!("CARGO_PKG_VERSION"))
     }
 }

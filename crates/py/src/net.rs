@@ -3,9 +3,9 @@
 //! Only starting a peer blocks. Other calls pass their result to a callback, usually on another
 //! thread, and `python/peerglass/net` turns them into awaitables.
 //!
-//! The terms are those of `peerglass_net`. A peer is identified by its public key (`Public`). Its
-//! *card* is its signed contact record, and the card's *hints* are its addresses. A `Carrier` is a
-//! transport; a *private* one hides who talks to whom, and private messages use no other. A
+//! The terms are those of `peerglass_net`. A peer is identified by its public key (`PublicKey`).
+//! Its *card* is its signed contact record, and the card's *hints* are its addresses. A `Transport`
+//! is a transport; a *private* one hides who talks to whom, and private messages use no other. A
 //! `Stranger` is a peer that is not a contact. *Friends* are contacts that store and forward
 //! messages for each other. An *item* is anything that the application receives: a message, a
 //! request (`Question`), a broadcast or a report of an unknown peer. A *world* is a simulated
@@ -26,7 +26,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::maybe_done;
 use peerglass_core::{pasted, redact};
-use peerglass_net::{AskError, Card, Message, Net, Payload, Public, Sent, Unanswered};
+use peerglass_net::{AskError, Card, Message, Net, Payload, PublicKey, Sent, Unanswered};
 use peerglass_net::{Request, SendError, Unsent};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
@@ -59,12 +59,12 @@ pub(super) fn register(module: &Bound<'_, PyModule>) -> PyResult<()> {
 }
 
 /// Parses a peer's public key.
-pub(crate) fn read_key(text: &str) -> PyResult<Public> {
+pub(crate) fn read_key(text: &str) -> PyResult<PublicKey> {
     let why = || {
         let shown: String = redact::address(text).chars().take(44).collect();
         PeerglassError::new_err(format!("{shown:?} is not a key: use the one from `add`"))
     };
-    Public::parse(&pasted::trim(text)).ok_or_else(why)
+    PublicKey::parse(&pasted::trim(text)).ok_or_else(why)
 }
 
 /// Converts seconds to a duration; `doing` names the operation in the error.
@@ -76,7 +76,7 @@ pub(crate) fn seconds(number: f64, doing: &str) -> PyResult<Duration> {
 }
 
 /// Returns why a contact cannot be dialled, as a suffix for an error. Empty if no dial has failed.
-async fn dial_failures(net: &Net, who: Public) -> String {
+async fn dial_failures(net: &Net, who: PublicKey) -> String {
     let failures = net.dial_failures(who).await;
     failures.iter().map(|why| format!("; {why}")).collect()
 }

@@ -11,7 +11,7 @@ use pyo3::prelude::*;
 use crate::class::Class;
 use crate::context::{Context, Effect, Randomness};
 use crate::data::Data;
-use crate::laws::{Simulated, state_of};
+use crate::invariants::{Simulated, state_of};
 
 /// Returns why the `at_rest` invariants do not apply to the present state, if they do not.
 pub(crate) fn unmet_precondition(view: &Simulated<'_>) -> Option<String> {

@@ -12,7 +12,7 @@ use peerglass_archive::Recording;
 use peerglass_core::{Key, Time};
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::internal::{Outcomes, set_link_latencies};
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_lab::scenario::{ScenarioError, short_forms};
 use peerglass_lab::stepping::sharing_row;
 use peerglass_lab::subject::{Subject, row};
@@ -128,7 +128,7 @@ pub(crate) fn check_expected(text: String, file: PathBuf, protocol: Option<Setup
     }
 }
 
-/// Returns the name and the statement of each law of a scenario's built-in protocol.
+/// Returns the name and the statement of each invariant of a scenario's built-in protocol.
 #[pyfunction]
 pub(crate) fn builtin_laws(
     text: String,
@@ -380,7 +380,7 @@ impl RecordedRun {
         }
         let recording = Recording::create(folder, header(&scenario, seed), capture)
             .map_err(|why| record_error(folder, &why))?;
-        let laws = (builtin_laws || class.is_some_and(Class::has_laws)).then(Laws::all);
+        let laws = (builtin_laws || class.is_some_and(Class::has_laws)).then(Invariants::all);
         let writable = file.as_ref().filter(|_| class.is_none());
         let text = writable.and_then(|file| file.text(&scenario, seed));
         let expected = scenario.expect.clone();

@@ -33,7 +33,7 @@ use pyo3::types::PyDict;
 use crate::class::{Class, Registered, Setup};
 use crate::data::intern_name;
 use crate::error::PeerglassError;
-use crate::laws;
+use crate::invariants;
 use crate::protocol::ClassPeer;
 use crate::replay::{Replay, selection};
 use crate::scenario_file::ScenarioFile;
@@ -324,13 +324,13 @@ impl Stepper {
 
     /// Evaluates the invariants of a built-in protocol in `world`, and returns the first violation.
     fn judge(&self, laws: Vec<Py<PyAny>>, world: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
-        let Some((law, says)) = laws::judge(&laws, world, &mut |_| ())? else {
+        let Some((law, says)) = invariants::judge(&laws, world, &mut |_| ())? else {
             return Ok(None);
         };
-        let breach = laws::breach(&law, says);
+        let breach = invariants::breach(&law, says);
         let violation = Violation {
             law: intern_name(&law),
-            says: laws::statement(world.py(), &laws, &law),
+            says: invariants::statement(world.py(), &laws, &law),
             seed: self.seed,
             time: Time::from_nanos(self.now()),
             record: self.records().checked_sub(1),

@@ -14,14 +14,14 @@ use peerglass_lab::subject::discovery::{ANNOUNCE, COPY, FIND, routes, unannounce
 use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Seen, Subject};
 use peerglass_lab::summary::Measure;
 use peerglass_sim::Frames;
-use peerglass_sim::laws::Law;
+use peerglass_sim::invariants::Invariant;
 use pyo3::prelude::*;
 
 use crate::class::{Class, Setup};
 use crate::data::Data;
 use crate::discovery;
 use crate::forgery::corrupt_block;
-use crate::laws::InvariantFunctions;
+use crate::invariants::InvariantFunctions;
 use crate::protocol::{ClassCommand, ClassEvent, ClassMessage, ClassPeer};
 use crate::receipts::Receipts;
 use crate::simulate::read;
@@ -180,7 +180,7 @@ impl Subject for ClassSubject {
         }
     }
 
-    fn law(&self, _: &str) -> Option<Box<dyn Law<ClassPeer, Heard<ClassPeer>>>> {
+    fn law(&self, _: &str) -> Option<Box<dyn Invariant<ClassPeer, Heard<ClassPeer>>>> {
         let class = Class::numbered(self.class)?;
         Some(Box::new(InvariantFunctions::of(&class)))
     }

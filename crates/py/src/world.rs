@@ -1,8 +1,7 @@
 //! The simulated world of `peerglass.net`: `python/peerglass/world.py` runs asyncio on its clock.
 //!
-//! In `peerglass_net`'s names, a `Carrier` is a transport and `About` its properties. `Trouble` is
-//! a temporary fault of a transport, of which `Doubles` duplicates frames. `Strangers` is the
-//! policy for messages from peers that are not contacts.
+//! In `peerglass_net`'s names, the fault `Doubles` duplicates frames. `Strangers` is the policy for
+//! messages from peers that are not contacts.
 
 mod calls;
 
@@ -11,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
-use peerglass_net::{About, Config, Strangers, Tier, Trouble, World};
+use peerglass_net::{Config, Strangers, Tier, TransportFault, TransportInfo, World};
 use peerglass_trace::Off;
 use pyo3::prelude::*;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -35,14 +34,14 @@ pub(crate) struct NetWorld {
 
 #[pymethods]
 impl NetWorld {
-    /// Creates a world. Each carrier (transport) has a name and a round-trip time in seconds.
+    /// Creates a world. Each transport has a name and a round-trip time in seconds.
     #[new]
     fn new(seed: u64, carriers: Vec<(String, f64)>, record: bool) -> PyResult<Self> {
         let about = |(name, round_trip): (String, f64)| {
             let typical = seconds(round_trip, "set the transport's round-trip time")?;
-            Ok(About {
+            Ok(TransportInfo {
                 typical,
-                ..About::new(&name, Tier::Direct)
+                ..TransportInfo::new(&name, Tier::Direct)
             })
         };
         let carriers = carriers.into_iter().map(about).collect::<PyResult<_>>()?;
@@ -143,8 +142,12 @@ impl NetWorld {
         lasting: f64,
     ) -> PyResult<()> {
         let lasting = seconds(lasting, "set the fault's duration")?;
-        let delay = Trouble::Delay(seconds(delay, "set the delay")?);
-        for trouble in [Trouble::Loss(loss), Trouble::Doubles(doubles), delay] {
+        let delay = TransportFault::Delay(seconds(delay, "set the delay")?);
+        for trouble in [
+            TransportFault::Loss(loss),
+            TransportFault::Doubles(doubles),
+            delay,
+        ] {
             self.world.trouble(carrier, trouble, lasting);
         }
         Ok(())

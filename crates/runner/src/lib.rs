@@ -30,10 +30,9 @@
 //! | `downloads-and-lookups.json` | the result of each, for the tables of the Python package |
 //!
 //! A *record* is one numbered entry of a run's trace, and its *cause* is the earlier record that
-//! led to it. A *step* is a record of a decision within a protocol's operation. A *law* is an
-//! invariant, and `Findings` are a run's metrics. Two types are called `Replay`: the lab's is the
-//! command that reproduces a run, and that of `peerglass_trace` is the data from which a run is
-//! drawn.
+//! led to it. A *step* is a record of a decision within a protocol's operation. `Findings` are a
+//! run's metrics. Two types are called `Replay`: the lab's is the command that reproduces a run,
+//! and that of `peerglass_trace` is the data from which a run is drawn.
 
 mod error;
 mod history;
@@ -54,7 +53,7 @@ use peerglass_core::{Time, text};
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::formula::{Formula, FormulaError, Numbers};
 use peerglass_lab::internal::Outcomes;
-use peerglass_lab::laws::{Laws, Replay};
+use peerglass_lab::invariants::{Invariants, Replay};
 use peerglass_lab::registry;
 use peerglass_lab::runner::AnyProtocol;
 use peerglass_lab::{Findings, Scenario, memory};
@@ -91,7 +90,7 @@ pub struct Options {
     /// The number of peers, which overrides the scenario's.
     pub peers: Option<u32>,
     /// The invariants to check. The run stops at the first violation.
-    pub laws: Option<Laws>,
+    pub laws: Option<Invariants>,
     /// The level of detail to record. It affects the record numbers by which violations are
     /// reported, so with `laws` the default is [`Capture::Summary`], whether or not `out` is set.
     /// Otherwise the default is [`Capture::Full`].
@@ -203,10 +202,10 @@ fn execute(
     } else {
         Capture::Full
     });
-    let laws = options.laws.as_ref();
+    let invariants = options.laws.as_ref();
     let Some(dir) = &options.out else {
-        return match laws {
-            Some(_) => job.run(scenario, Box::new(Counting::new(capture)), laws),
+        return match invariants {
+            Some(_) => job.run(scenario, Box::new(Counting::new(capture)), invariants),
             None => job.run(scenario, Box::new(Off), None),
         };
     };
@@ -221,7 +220,7 @@ fn execute(
     if phases.is_some() && scenario.watch.take().is_some() {
         scenario.expect.clear();
     }
-    let outcome = job.run(scenario, Box::new(recording), laws)?;
+    let outcome = job.run(scenario, Box::new(recording), invariants)?;
     if phases.is_none() {
         outcome.write(dir)?;
     }
@@ -352,19 +351,19 @@ impl Job<'_> {
         self,
         scenario: Scenario,
         recorder: Box<dyn Recorder>,
-        laws: Option<&Laws>,
+        invariants: Option<&Invariants>,
     ) -> Result<Outcome, RunError> {
         let began = Instant::now();
         let file = scenario.origin.file.clone();
         let expected = scenario.expect.clone();
         let violation_record = ViolationRecord::new(&scenario);
-        let recorder = match (self.phases, laws) {
+        let recorder = match (self.phases, invariants) {
             (Some(phases), _) => phases.recorder(violation_record.recorder(recorder)),
             (None, Some(_)) => violation_record.recorder(recorder),
             (None, None) => recorder,
         };
         let mut run = scenario
-            .start(self.seed, recorder, laws)
+            .start(self.seed, recorder, invariants)
             .blaming_input(|| format!("set up the scenario {}", file.display()))?;
         self.side_files.as_ref().map_or(Ok(()), SideFiles::write)?;
         let violation = match self.phases {

@@ -8,7 +8,7 @@ use peerglass_archive::WholeFile;
 use peerglass_core::plain::one_line;
 use peerglass_lab::expect::Unmet;
 use peerglass_lab::internal::Outcomes;
-use peerglass_lab::laws::Replay;
+use peerglass_lab::invariants::Replay;
 use peerglass_lab::{Findings, Panic, Violation};
 use serde::{Serialize, Serializer};
 
@@ -49,8 +49,8 @@ pub struct Outcome {
 impl Outcome {
     /// Returns the command that repeats this run and checks the invariants `laws`.
     #[must_use]
-    pub fn replay(&self, laws: &str) -> Replay {
-        with_laws(&self.replay, laws)
+    pub fn replay(&self, invariants: &str) -> Replay {
+        with_invariants(&self.replay, invariants)
     }
 
     /// Writes `summary.json` to `dir`.
@@ -86,7 +86,7 @@ pub struct Broken {
 
 impl Broken {
     pub(crate) fn new(violation: Violation, replay: &Replay) -> Self {
-        let replay = with_laws(replay, violation.law).to_string();
+        let replay = with_invariants(replay, violation.law).to_string();
         Self { violation, replay }
     }
 }
@@ -132,9 +132,9 @@ impl Serialize for Broken {
     }
 }
 
-fn with_laws(replay: &Replay, laws: &str) -> Replay {
+fn with_invariants(replay: &Replay, invariants: &str) -> Replay {
     Replay {
-        laws: laws.to_owned(),
+        laws: invariants.to_owned(),
         ..replay.clone()
     }
 }

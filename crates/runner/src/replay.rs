@@ -33,8 +33,8 @@ pub fn replay_of(
 
 /// Appends a run's violation to its records, as a last record of kind `fault`.
 ///
-/// Invariants are checked on the record stream, after the simulator has numbered the records, so the
-/// simulator itself cannot record their violation.
+/// Invariants are checked on the record stream, after the simulator has numbered the records, so
+/// the simulator itself cannot record their violation.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ViolationRecord {
@@ -79,18 +79,18 @@ impl ViolationRecord {
     /// Notes the violation with which the run stopped.
     pub fn set(&self, violation: &Violation) {
         let Violation {
-            law,
+            law: invariant,
             says,
             expected,
             found,
             ..
         } = violation;
         // A Python invariant has only the message of its assertion; the rest repeats its name.
-        let how = match *expected == format!("`{law}` holds") {
+        let how = match *expected == format!("`{invariant}` holds") {
             true => found.clone(),
             false => format!("{says}. Expected {expected}; found {found}"),
         };
-        let detail = format!("the invariant `{law}` is violated: {how}");
+        let detail = format!("the invariant `{invariant}` is violated: {how}");
         self.record.get_or_init(|| Record {
             seq: 0,
             time: violation.time,

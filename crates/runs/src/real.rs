@@ -5,7 +5,7 @@
 //!    └◀── final states, message totals ───┘
 //! ```
 //!
-//! `Live` supplies the scenario's protocols and its scheduled actions, each a `Deed`, and
+//! `Live` supplies the scenario's protocols and its scheduled actions, each an `Action`, and
 //! `Live::gone` takes a stopped peer's state back. A crash stops the protocol on its node without
 //! notifying other peers: its streams break, and its saved state stays in its directory. Each peer
 //! records to its own file, and the files are merged at the end, as for any real nodes.
@@ -21,7 +21,7 @@ use peerglass_archive::{Recorded, WholeFile};
 use peerglass_core::plain::one_line;
 use peerglass_core::{Peer, Time};
 use peerglass_lab::expect::Unmet;
-use peerglass_lab::live::{Deed, Live};
+use peerglass_lab::live::{Action, Live};
 use peerglass_lab::{Findings, Scenario};
 use peerglass_node::options::BoxedRecorder;
 use peerglass_node::run::Hosted;
@@ -176,8 +176,8 @@ impl Cluster {
         let began = tokio::time::Instant::now();
         let clock_start = now();
         self.live.begin(clock_start);
-        let deeds = self.live.deeds().into_iter();
-        let mut due = deeds.take_while(|(at, ..)| *at <= end).peekable();
+        let actions = self.live.deeds().into_iter();
+        let mut due = actions.take_while(|(at, ..)| *at <= end).peekable();
         while let Some((at, peer, action)) = due.next_if(|(at, ..)| *at < measurement_start) {
             wait(began, at, progress).await;
             self.apply(peer, action).await?;
@@ -193,26 +193,26 @@ impl Cluster {
         Ok(clock_start)
     }
 
-    async fn apply(&mut self, peer: Peer, action: Deed) -> Result<(), BoxedError> {
+    async fn apply(&mut self, peer: Peer, action: Action) -> Result<(), BoxedError> {
         let Some(member) = self.members.get_mut(peer.index()) else {
             return Ok(());
         };
         match action {
-            Deed::Up { fresh } => {
+            Action::Up { fresh } => {
                 if fresh {
                     peerglass_node::run::forget(&member.home)?;
                 }
                 let protocol = self.live.peer(peer);
                 member.hosted = Some(member.node.host(protocol, Box::new(drop)).await?);
             }
-            Deed::Down => {
+            Action::Down => {
                 if let Some(hosted) = member.hosted.take()
                     && let Some(last) = hosted.stop().await
                 {
                     self.live.gone(peer, last, false);
                 }
             }
-            Deed::Ask(command) => {
+            Action::Ask(command) => {
                 if let Some(hosted) = &member.hosted {
                     send_command(hosted, command).await?;
                 }

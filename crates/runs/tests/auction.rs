@@ -9,7 +9,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use peerglass_core::{
-    Acquaintances, Cx, Describe, Effect, Message, Outcome, Peer, Protocol, Rng, Saved, Show, Time,
+    Cx, Describe, Effect, Message, Outcome, Peer, PeerKeys, Protocol, Rng, Saved, Show, Time,
 };
 use peerglass_lab::experiment::{self, Experiment, Shard};
 use peerglass_lab::runner::AnyProtocol;
@@ -124,7 +124,7 @@ fn a_lower_bid_is_answered_with_the_highest() {
         ..Auction::default()
     };
     let (mut rng, mut outcome) = (Rng::new(1), Outcome::default());
-    let known = Acquaintances::derived(1);
+    let known = PeerKeys::derived(1);
     let mut cx = Cx::new(Time::ZERO, Peer(0), &(), known, &mut rng, &mut outcome);
 
     auction.on_message(Peer(1), Bid(20), &mut cx);

@@ -1,7 +1,7 @@
 //! Scenarios run on real peers, which find each other's content as simulated peers do.
 
 use peerglass_archive::Recorded;
-use peerglass_lab::live::Deed;
+use peerglass_lab::live::Action;
 use peerglass_lab::{Findings, Scenario};
 use peerglass_runs::run_real;
 
@@ -124,6 +124,6 @@ fn a_peer_joins_again_only_if_it_restarts_without_state() {
         );
         let scenario = Scenario::parse(&text, "real.toml".as_ref()).unwrap();
         let (.., last) = scenario.live(1).unwrap().deeds().pop().unwrap();
-        assert_eq!(matches!(last, Deed::Ask(_)), !keep_state);
+        assert_eq!(matches!(last, Action::Ask(_)), !keep_state);
     }
 }

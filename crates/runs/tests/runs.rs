@@ -146,7 +146,7 @@ fn a_walk_through_a_fetch_ends_with_it_and_knows_that_the_block_came() {
 }
 
 #[test]
-fn laws_are_watched_and_what_cannot_be_written_is_an_error() {
+fn invariants_are_watched_and_what_cannot_be_written_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let watched = Options {
         laws: Some("all".parse().unwrap()),

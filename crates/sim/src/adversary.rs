@@ -13,7 +13,7 @@ use core::mem::take;
 use core::time::Duration;
 use std::sync::Arc;
 
-use peerglass_core::{Acquaintances, Describe, Effect, Key, Peer, Protocol, Rng, Time};
+use peerglass_core::{Describe, Effect, Key, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_record::{Cause, Recorder, What};
 
 use crate::coalition::Coalition;
@@ -32,7 +32,7 @@ pub trait Adversary<P: Protocol>: Send {
 
     /// Sees a message that the peer receives, before its handler does. `keys` has every peer's key.
     #[doc(hidden)]
-    fn observe(&mut self, _from: Peer, _message: &P::Message, _keys: Acquaintances<'_>) {}
+    fn observe(&mut self, _from: Peer, _message: &P::Message, _keys: PeerKeys<'_>) {}
 
     /// Returns the behaviour's name in records.
     fn name(&self) -> &'static str {
@@ -114,7 +114,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     pub(crate) fn show_adversary(&mut self, from: Peer, to: Peer, message: &P::Message) {
         let condition = self.shard.expect_slot(to).condition.as_deref_mut();
         if let Some(adversary) = condition.and_then(|it| it.adversary.as_mut()) {
-            adversary.observe(from, message, self.world.acquaintances());
+            adversary.observe(from, message, self.world.peer_keys());
         }
     }
 

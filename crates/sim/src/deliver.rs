@@ -28,7 +28,7 @@ use crate::network::flow::Direction;
 use crate::network::{Packet, Source, Transport, Verdict};
 use crate::queue::Stamp;
 use crate::shard::{Envelope, Executor, Input, Leg, Pending, source};
-use crate::world::Meddling;
+use crate::world::Interception;
 
 /// Separates the RNG of link rules from that of the network.
 const LINK_RULE_SALT: u64 = 0x7765_6174_6865_7221;
@@ -119,12 +119,12 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         let mut others = Vec::new();
         for action in self.world.taps.iter().flat_map(|tap| tap(&view)) {
             match action {
-                Meddling::Fault(fault) => faults.add(fault),
-                Meddling::Replace(message) => {
+                Interception::Fault(fault) => faults.add(fault),
+                Interception::Replace(message) => {
                     faults.add(LinkFault::Cut);
                     others.push(("replaced", to, message));
                 }
-                Meddling::Inject { to, message } => others.push(("injected", to, message)),
+                Interception::Inject { to, message } => others.push(("injected", to, message)),
             }
         }
         let name = message.name();

@@ -60,7 +60,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             now,
             peer,
             &*self.world.config,
-            self.world.acquaintances(),
+            self.world.peer_keys(),
             &mut rng,
             effects,
         );
@@ -297,11 +297,11 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         let slot = &mut own[0];
         let was_staying = slot.host.leaves_at().is_none();
         let rng = Rng::for_step(seed ^ HOST_SALT, peer, slot.tick());
-        let acquaintances = self.world.acquaintances();
+        let peer_keys = self.world.peer_keys();
         let mut world = HostCx {
             now,
             me: peer,
-            acquaintances,
+            peer_keys,
             rng,
             has_left: &has_left,
             config: &*self.world.config,

@@ -47,7 +47,7 @@ pub struct Simulation<P: Protocol, H, R> {
     pub(crate) shards: Vec<Shard<P, H>>,
     pub(crate) log: Journal<R>,
     /// Scheduled actions on the run as a whole, sorted by time. Most are added in that order.
-    pub(crate) actions: VecDeque<(Time, Action<P, H, R>)>,
+    pub(crate) actions: VecDeque<(Time, Scheduled<P, H, R>)>,
     /// The time of the first action in `actions`, cached because every step reads it.
     pub(crate) next_action_at: Time,
     pub(crate) now: Time,
@@ -59,22 +59,21 @@ pub struct Simulation<P: Protocol, H, R> {
 }
 
 /// A callback that is applied to a simulation at a scheduled time ([`Simulation::do_at`]).
-#[doc(alias = "action")]
-pub type Deed<P, H, R> = Arc<dyn Fn(&mut Simulation<P, H, R>) + Send + Sync>;
+pub type Action<P, H, R> = Arc<dyn Fn(&mut Simulation<P, H, R>) + Send + Sync>;
 
 /// A scheduled action: sets a link rule, removes one, or runs a callback.
-pub(crate) enum Action<P: Protocol, H, R> {
+pub(crate) enum Scheduled<P: Protocol, H, R> {
     SetRule(RuleId, LinkRule),
     LiftRule(RuleId),
-    Call(Deed<P, H, R>),
+    Call(Action<P, H, R>),
 }
 
-impl<P: Protocol, H, R> Clone for Action<P, H, R> {
+impl<P: Protocol, H, R> Clone for Scheduled<P, H, R> {
     fn clone(&self) -> Self {
         match self {
-            Action::SetRule(id, rule) => Action::SetRule(*id, rule.clone()),
-            Action::LiftRule(id) => Action::LiftRule(*id),
-            Action::Call(callback) => Action::Call(Arc::clone(callback)),
+            Scheduled::SetRule(id, rule) => Scheduled::SetRule(*id, rule.clone()),
+            Scheduled::LiftRule(id) => Scheduled::LiftRule(*id),
+            Scheduled::Call(callback) => Scheduled::Call(Arc::clone(callback)),
         }
     }
 }
@@ -149,7 +148,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         }
         match queue_limit.and_then(|limit| shard.queue.pop(limit)) {
             Some((stamp, pending)) => {
-                shard.prefetch_next(self.world.acquaintances());
+                shard.prefetch_next(self.world.peer_keys());
                 Executor::new(&self.world, shard, &mut self.log).process(stamp, pending);
                 self.now = shard.now;
                 if self.shards.len() > 1 {
@@ -237,9 +236,9 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.set_now(self.now.max(time));
         self.next_action_at = self.actions.front().map_or(Time::MAX, |(time, _)| *time);
         match action {
-            Action::SetRule(id, rule) => self.set_rule(id, rule),
-            Action::LiftRule(id) => self.lift_rule(id),
-            Action::Call(callback) => callback(self),
+            Scheduled::SetRule(id, rule) => self.set_rule(id, rule),
+            Scheduled::LiftRule(id) => self.lift_rule(id),
+            Scheduled::Call(callback) => callback(self),
         }
         true
     }
@@ -308,7 +307,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Returns the key of `peer`.
     #[must_use]
     pub fn key(&self, peer: Peer) -> Key {
-        self.world.acquaintances().key(peer)
+        self.world.peer_keys().key(peer)
     }
 
     /// Schedules an input that the caller requested, at `time` or now, whichever is later.
@@ -330,7 +329,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     /// Schedules an action at `time` or now, whichever is later, after any others at that instant.
-    pub(crate) fn schedule_action(&mut self, time: Time, action: Action<P, H, R>) {
+    pub(crate) fn schedule_action(&mut self, time: Time, action: Scheduled<P, H, R>) {
         self.sequence += 1;
         let time = time.max(self.now);
         let index = self.actions.partition_point(|(other, _)| *other <= time);

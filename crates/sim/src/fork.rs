@@ -10,7 +10,7 @@ use peerglass_core::Protocol;
 use peerglass_record::Recorder;
 
 use crate::Simulation;
-use crate::engine::Action;
+use crate::engine::Scheduled;
 use crate::fault::PeerFault;
 use crate::shard::{Effects, Envelope, Input, Pending, Shard};
 use crate::slot::Slot;
@@ -77,9 +77,9 @@ impl<P: Protocol, H, R: Recorder> Simulation<P, H, R> {
         }
         while let Some((time, action)) = self.actions.pop_front() {
             actions.push_back(match action {
-                Action::SetRule(id, rule) => (time, Action::SetRule(id, rule)),
-                Action::LiftRule(id) => (time, Action::LiftRule(id)),
-                Action::Call(_) => {
+                Scheduled::SetRule(id, rule) => (time, Scheduled::SetRule(id, rule)),
+                Scheduled::LiftRule(id) => (time, Scheduled::LiftRule(id)),
+                Scheduled::Call(_) => {
                     panic!("an action is pending, so the recorder cannot be replaced")
                 }
             });

@@ -12,7 +12,7 @@
 
 use core::time::Duration;
 
-use peerglass_core::{Acquaintances, Key, Peer, Protocol, Rng, Show, Time};
+use peerglass_core::{Key, Peer, PeerKeys, Protocol, Rng, Show, Time};
 
 use crate::Disk;
 
@@ -70,7 +70,7 @@ impl<P: Protocol> Host<P> for () {
 pub struct HostCx<'a, P: Protocol> {
     pub(crate) now: Time,
     pub(crate) me: Peer,
-    pub(crate) acquaintances: Acquaintances<'a>,
+    pub(crate) peer_keys: PeerKeys<'a>,
     pub(crate) rng: Rng,
     pub(crate) has_left: &'a dyn Fn(Peer) -> bool,
     pub(crate) config: &'a P::Config,
@@ -99,7 +99,7 @@ impl<P: Protocol> HostCx<'_, P> {
     /// Returns the key of `peer`.
     #[must_use]
     pub fn key(&self, peer: Peer) -> Key {
-        self.acquaintances.key(peer)
+        self.peer_keys.key(peer)
     }
 
     /// Returns whether another peer has left ([`Host::leaves_at`]). Always false in a network

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::Recorder;
 
-use crate::engine::{Action, Deed};
+use crate::engine::{Action, Scheduled};
 use crate::fault::{LinkRule, PeerFault};
 use crate::link_rules::RuleId;
 use crate::shard::{Executor, Input};
@@ -50,13 +50,13 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         rule.check()?;
         self.rules += 1;
         let id = RuleId(self.rules);
-        self.schedule_action(time, Action::SetRule(id, rule));
+        self.schedule_action(time, Scheduled::SetRule(id, rule));
         Ok(id)
     }
 
     /// Lifts a rule at `time`, or now if that is past. Does nothing if the rule is not active then.
     pub fn lift_at(&mut self, time: Time, rule: RuleId) {
-        self.schedule_action(time, Action::LiftRule(rule));
+        self.schedule_action(time, Scheduled::LiftRule(rule));
     }
 
     /// Calls `callback` with the simulation at `time`, or now if that is past, before any event at
@@ -66,8 +66,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// sim.do_at(Time::from_secs(5), |sim| crash every peer with fewer than five contacts)
     /// ```
     pub fn do_at(&mut self, time: Time, callback: impl Fn(&mut Self) + Send + Sync + 'static) {
-        let callback: Deed<P, H, R> = Arc::new(callback);
-        self.schedule_action(time, Action::Call(callback));
+        let callback: Action<P, H, R> = Arc::new(callback);
+        self.schedule_action(time, Scheduled::Call(callback));
     }
 
     /// Sends `message` from `from` to `to` at `time`, or now if that is past, like an attacker who
@@ -85,12 +85,12 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     /// Installs `tap`, which intercepts every packet that peers send from now on. Its actions
-    /// ([`Meddling`](crate::Meddling)) apply in addition to link rules, the network model and other
-    /// taps. Replacement and injected messages are not intercepted.
+    /// ([`Interception`](crate::Interception)) apply in addition to link rules, the network model
+    /// and other taps. Replacement and injected messages are not intercepted.
     ///
     /// ```text
     /// sim.tap(Arc::new(|packet| match packet.message {
-    ///     Message::Vote { term, .. } if packet.from == traitor => vec![Meddling::Replace(Message::Vote { term: *term, yes: packet.to.0 % 2 == 0 })],
+    ///     Message::Vote { term, .. } if packet.from == traitor => vec![Interception::Replace(Message::Vote { term: *term, yes: packet.to.0 % 2 == 0 })],
     ///     _ => Vec::new(),
     /// }));
     /// ```

@@ -34,9 +34,8 @@
 //! the decisions that it logs while it is *watched* (traced). A step *of the simulation* is the
 //! processing of one event.
 //!
-//! In public names, `Law` is an invariant, `Breach` its violation, `Deed` a scheduled callback,
-//! `Meddling` the action of a tap, `Acquaintances` the table of peers' keys, and `Told` a logged
-//! step. To `bend` a peer is to make it Byzantine.
+//! In public names, `Breach` is a violation of an invariant, and `Told` a logged step. To `bend` a
+//! peer is to make it Byzantine.
 //!
 //! Inside the engine:
 //!
@@ -117,7 +116,7 @@
 //! | `adversary`, [`byzantine`], `coalition` | [`Adversary`], Byzantine peers; protocol-independent behaviours; colluding peers |
 //! | `control`, `stepping` | the caller's API: run, join, command, inspect; changes between two events |
 //! | `parallel`, `fork` | deterministic multithreading; forking a simulation |
-//! | [`laws`] | invariants, checked during the run |
+//! | [`invariants`] | invariants, checked during the run |
 //! | [`statistics`] | confidence intervals over replicated runs, and comparisons with theory |
 
 mod adversary;
@@ -141,7 +140,7 @@ mod fork;
 pub mod host;
 mod inject;
 mod intervene;
-pub mod laws;
+pub mod invariants;
 mod lifecycle;
 mod link_rules;
 mod links;
@@ -162,24 +161,24 @@ mod world;
 
 pub use adversary::{Adversary, Altered};
 pub use control::{Limits, Stats, Stop};
-pub use engine::{Deed, Simulation, Start};
+pub use engine::{Action, Simulation, Start};
 pub use error::{ControlError, SetupError};
 pub use fault::{Disk, LinkFault, LinkRule, PeerFault, PeerSet};
 pub use host::{Host, HostCx};
 #[doc(hidden)]
 pub use intervene::Intervention;
-pub use laws::{Law, Violation, Watch};
+pub use invariants::{Invariant, Violation, Watch};
 pub use lifecycle::{Panic, said};
 pub use link_rules::RuleId;
 pub use network::{
     Access, Detection, Impairment, Jitter, Latency, Link, Loss, NatKind, Network, Spread, Transport,
 };
 #[allow(deprecated, reason = "released items stay")]
-pub use released::{Bend, Bent, Encode, Garble, Setup, Sight};
+pub use released::{Bend, Bent, Deed, Encode, Garble, Law, Meddling, Setup, Sight, laws};
 #[doc(hidden)]
 pub use show::record_state;
 #[doc(hidden)]
 pub use stepping::InFlight;
 #[doc(hidden)]
 pub use window::{Detailed, Sieve};
-pub use world::{Frames, Meddling, Tap};
+pub use world::{Frames, Interception, Tap};

@@ -1,4 +1,4 @@
-//! Deprecated names from earlier releases. Their behaviour is unchanged.
+//! Names from earlier releases. Their behaviour is unchanged.
 #![allow(deprecated, reason = "deprecated items are made of one another")]
 
 use std::borrow::Cow;
@@ -12,6 +12,12 @@ use crate::{Frames, Host, Network, SetupError, Simulation, Start};
 
 #[deprecated(note = "use `Adversary` and `Altered`")]
 pub use crate::adversary::{Adversary as Bend, Altered as Bent};
+pub use crate::{Action as Deed, Interception as Meddling, Invariant as Law};
+
+/// The earlier name of [`invariants`](crate::invariants).
+pub mod laws {
+    pub use crate::invariants::{Invariant as Law, *};
+}
 
 /// The parameters of a new simulation.
 #[deprecated(note = "use `Start`, with `frames: Frames::Sizes(wire_len)`")]

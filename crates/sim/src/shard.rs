@@ -16,8 +16,8 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{
-    Acquaintances, Ahead, Effect, Operation, Peer, Protocol, Save, Shown, Sink, Time, Told,
-    prefetch, prefetch_lines,
+    Ahead, Effect, Operation, Peer, PeerKeys, Protocol, Save, Shown, Sink, Time, Told, prefetch,
+    prefetch_lines,
 };
 use peerglass_record::{Cause, Journal, Recorder, Totals};
 
@@ -322,15 +322,15 @@ impl<P: Protocol, H> Shard<P, H> {
 
     /// Prefetches the next peers: first their states, then what those point to.
     #[inline]
-    pub(crate) fn prefetch_next(&self, acquaintances: Acquaintances<'_>) {
+    pub(crate) fn prefetch_next(&self, peer_keys: PeerKeys<'_>) {
         self.queue.prefetch(EVENT_DISTANCE);
         if self.queue.has_just_opened() {
             // Nothing in a new window has been prefetched yet.
             (0..STATE_DISTANCE).for_each(|count| self.prefetch_state(count));
-            (0..HEAP_DISTANCE).for_each(|count| self.prefetch_heap_data(count, acquaintances));
+            (0..HEAP_DISTANCE).for_each(|count| self.prefetch_heap_data(count, peer_keys));
         }
         self.prefetch_state(STATE_DISTANCE);
-        self.prefetch_heap_data(HEAP_DISTANCE, acquaintances);
+        self.prefetch_heap_data(HEAP_DISTANCE, peer_keys);
     }
 
     /// Prefetches the state of the peer whose event is `count` positions ahead.
@@ -350,7 +350,7 @@ impl<P: Protocol, H> Shard<P, H> {
 
     /// Prefetches the data that this state points to, as far as the event needs it.
     #[inline]
-    fn prefetch_heap_data(&self, count: usize, acquaintances: Acquaintances<'_>) {
+    fn prefetch_heap_data(&self, count: usize, peer_keys: PeerKeys<'_>) {
         if let Some((stamp, pending)) = self.queue.ahead(count)
             && let Some(slot) = self.slot(Peer(stamp.dest))
         {
@@ -361,7 +361,7 @@ impl<P: Protocol, H> Shard<P, H> {
                 Input::Packet(envelope) => Ahead::Message {
                     from: packet_of(stamp).from,
                     message: &envelope.message,
-                    acquaintances,
+                    acquaintances: peer_keys,
                 },
                 _ => Ahead::Other,
             });
@@ -435,7 +435,7 @@ impl<'a, P: Protocol, H: Host<P>> Executor<'a, P, H> {
     pub(crate) fn process_until(&mut self, end: Time) {
         // See `Pending` for why it is destructured.
         while let Some((stamp, Pending { cause, input })) = self.shard.queue.pop(end) {
-            self.shard.prefetch_next(self.world.acquaintances());
+            self.shard.prefetch_next(self.world.peer_keys());
             self.process(stamp, Pending { cause, input });
             // With several shards, a message in flight may have been counted by another shard.
             debug_assert!(

@@ -6,7 +6,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 
-use peerglass_core::{Acquaintances, Peer, Protocol, Show, Shown, Time};
+use peerglass_core::{Peer, PeerKeys, Protocol, Show, Shown, Time};
 use peerglass_record::{Cause, Journal, Recorder};
 
 use crate::Host;
@@ -30,7 +30,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             (self.shard.now, peer, cause),
             shown_at(&mut self.shard.shown, at),
             clock,
-            self.world.acquaintances(),
+            self.world.peer_keys(),
             &|show| {
                 show.set_peers(self.world.peers as usize);
                 slot.protocol.show(config, show);
@@ -70,14 +70,14 @@ pub fn record_state(
     (now, peer, cause): (Time, Peer, Cause),
     shown: &mut Shown,
     clock: Time,
-    acquaintances: Acquaintances<'_>,
+    peer_keys: PeerKeys<'_>,
     fields: &dyn Fn(&mut Show<'_>),
 ) -> thread::Result<()> {
     let mut outcome = Ok(());
     shown.update(
         clock,
         peer,
-        acquaintances,
+        peer_keys,
         // Caught inside the update, so that `shown` still agrees with the records afterwards.
         |show| outcome = catch_unwind(AssertUnwindSafe(|| fields(show))),
         |mut step| log.note_step(now, peer, cause, &mut step),

@@ -5,7 +5,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use peerglass_core::codec::{Codec, PacketView};
-use peerglass_core::{Acquaintances, Key, KeySeed, Known, Peer, Protocol, Time};
+use peerglass_core::{Key, KeySeed, Known, Peer, PeerKeys, Protocol, Time};
 
 use crate::coalition::Coalition;
 use crate::link_rules::{LinkFaults, LinkRules};
@@ -17,15 +17,14 @@ use crate::{Access, Detailed, Detection, LinkFault, Network, Sieve, Transport};
 /// It is called on several threads and must be a pure function of its argument. Otherwise the seed
 /// no longer determines the run.
 pub type Tap<P> = Arc<
-    dyn Fn(&PacketView<'_, <P as Protocol>::Message>) -> Vec<Meddling<<P as Protocol>::Message>>
+    dyn Fn(&PacketView<'_, <P as Protocol>::Message>) -> Vec<Interception<<P as Protocol>::Message>>
         + Send
         + Sync,
 >;
 
 /// The action that a [`Tap`] takes on an intercepted packet.
 #[derive(Clone, Debug, PartialEq)]
-#[doc(alias = "interception")]
-pub enum Meddling<M> {
+pub enum Interception<M> {
     /// Applies a link fault: the packet is dropped, delayed, duplicated or corrupted.
     Fault(LinkFault),
     /// Drops the packet and sends this message instead.
@@ -39,9 +38,9 @@ pub enum Meddling<M> {
     },
 }
 
-impl<M> From<LinkFault> for Meddling<M> {
+impl<M> From<LinkFault> for Interception<M> {
     fn from(fault: LinkFault) -> Self {
-        Meddling::Fault(fault)
+        Interception::Fault(fault)
     }
 }
 
@@ -223,11 +222,11 @@ impl<P: Protocol> World<P> {
 
     /// Returns the mapping from peers to keys.
     #[inline]
-    pub(crate) fn acquaintances(&self) -> Acquaintances<'_> {
+    pub(crate) fn peer_keys(&self) -> PeerKeys<'_> {
         if self.chosen_keys.keys.is_empty() {
-            Acquaintances::Derived(self.chosen_keys.seed)
+            PeerKeys::Derived(self.chosen_keys.seed)
         } else {
-            Acquaintances::Known(&*self.chosen_keys)
+            PeerKeys::Known(&*self.chosen_keys)
         }
     }
 }

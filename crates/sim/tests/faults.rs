@@ -10,7 +10,8 @@ use crate::common::{
 use peerglass_core::{Peer, Time};
 use peerglass_record::{DropCause, Record, What};
 use peerglass_sim::{
-    Access, ControlError, Disk, LinkFault, LinkRule, Meddling, PeerFault, PeerSet, SetupError, Stop,
+    Access, ControlError, Disk, Interception, LinkFault, LinkRule, PeerFault, PeerSet, SetupError,
+    Stop,
 };
 use proptest::prelude::*;
 
@@ -464,13 +465,13 @@ fn a_tap_observes_holds_modifies_and_injects_and_the_records_say_so() {
     let mut sim = world(1, 4, calm());
     sim.tap(Arc::new(|packet| match packet.message {
         Word::Say { value: 1, .. } => vec![LinkFault::Delay(Duration::from_millis(7)).into()],
-        Word::Say { value: 2, .. } => vec![Meddling::Replace(say(20))],
+        Word::Say { value: 2, .. } => vec![Interception::Replace(say(20))],
         Word::Say { value: 3, .. } => vec![
-            Meddling::Inject {
+            Interception::Inject {
                 to: Peer(2),
                 message: say(30),
             },
-            Meddling::Inject {
+            Interception::Inject {
                 to: packet.to,
                 message: say(31),
             },

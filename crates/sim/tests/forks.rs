@@ -8,8 +8,8 @@ use crate::common::{EventLog, Order, Puppet, Stage, Word, ms, send, wire_len, wo
 use peerglass_core::{PacketView, Peer, Time};
 use peerglass_record::{Off, Totals};
 use peerglass_sim::{
-    Access, Detection, Frames, Latency, LinkFault, LinkRule, Loss, Meddling, Network, PeerFault,
-    PeerSet, Simulation, Start, Stats, Stop,
+    Access, Detection, Frames, Interception, Latency, LinkFault, LinkRule, Loss, Network,
+    PeerFault, PeerSet, Simulation, Start, Stats, Stop,
 };
 use proptest::prelude::*;
 
@@ -156,12 +156,12 @@ fn simulation(scenario: &Scenario) -> Silent {
 }
 
 /// Returns the actions of a tap at `peer`, which vary from packet to packet.
-fn intercept(packet: &PacketView<'_, Word>, peer: Peer) -> Vec<Meddling<Word>> {
+fn intercept(packet: &PacketView<'_, Word>, peer: Peer) -> Vec<Interception<Word>> {
     let say = |value| Word::Say { value, bytes: 3 };
     match (packet.from == peer, packet.time.as_nanos() % 4) {
         (true, 0) => vec![
-            Meddling::Replace(say(7)),
-            Meddling::Inject {
+            Interception::Replace(say(7)),
+            Interception::Inject {
                 to: Peer(0),
                 message: say(8),
             },

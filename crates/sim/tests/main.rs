@@ -7,7 +7,7 @@ mod determinism;
 mod faults;
 mod fifo;
 mod forks;
-mod laws;
+mod invariants;
 mod links;
 mod peers;
 mod queued;

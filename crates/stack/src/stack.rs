@@ -577,11 +577,11 @@ impl Protocol for Stack {
             Ahead::Message {
                 from,
                 message: Message::Kad(message),
-                acquaintances,
+                acquaintances: peer_keys,
             } => Ahead::Message {
                 from,
                 message,
-                acquaintances,
+                acquaintances: peer_keys,
             },
             Ahead::Message { .. } | Ahead::Other => Ahead::Other,
         });

@@ -1,7 +1,7 @@
 //! Tests the routing of requests between the child protocols, and of results to the caller.
 
 use peerglass_core::codec::{Codec, SimulatedPeers};
-use peerglass_core::{Acquaintances, Cx, Describe, Effect, Fields, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Describe, Effect, Fields, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_kad as kad;
 use peerglass_store::{Cid, HashKind, Local, cid_of};
 use peerglass_transfer as transfer;
@@ -32,7 +32,7 @@ impl Bench {
             self.now,
             Peer(0),
             &self.config,
-            Acquaintances::derived(1),
+            PeerKeys::derived(1),
             &mut self.rng,
             &mut effects,
         );

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use peerglass_core::codec::Codec;
 use peerglass_core::wire::{WireError, put_frame};
-use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Save, Saved, Time};
+use peerglass_core::{Cx, Peer, PeerKeys, Protocol, Save, Saved, Time};
 use peerglass_record::Cause;
 
 use crate::runtime::{Batch, Environment, Output, Runtime};
@@ -120,7 +120,7 @@ impl<P: Protocol> Wired<P> {
             now,
             me: world.me(),
             config: &*self.config,
-            acquaintances: Acquaintances::Known(world.peers()),
+            acquaintances: PeerKeys::Known(world.peers()),
             rng: &mut rng,
             cause,
             watches_steps: world.watches_steps(),

@@ -14,9 +14,7 @@
 
 use std::collections::VecDeque;
 
-use peerglass_core::{
-    Acquaintances, Cx, Effect, Peer, Protocol, Rng, Save, Shown, Sink, Time, Told,
-};
+use peerglass_core::{Cx, Effect, Peer, PeerKeys, Protocol, Rng, Save, Shown, Sink, Time, Told};
 use peerglass_record::Cause;
 
 use crate::timers::Timers;
@@ -39,7 +37,7 @@ pub struct Environment<'a, P: Protocol> {
     /// The protocol's parameters.
     pub config: &'a P::Config,
     /// The peer table: the keys and address groups (such as IP prefixes) of other peers.
-    pub acquaintances: Acquaintances<'a>,
+    pub acquaintances: PeerKeys<'a>,
     /// The random number generator.
     pub rng: &'a mut Rng,
     /// The record that caused the call. Its outputs and timers inherit it.
@@ -111,13 +109,13 @@ impl<P: Protocol> Runtime<P> {
         &mut self,
         me: Peer,
         config: &P::Config,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         sink: &mut BatchSink<'_, P>,
     ) {
         self.snapshot.get_or_insert_default().update(
             sink.now,
             me,
-            acquaintances,
+            peer_keys,
             |show| self.protocol.show(config, show),
             |step| sink.push(Effect::Step(Box::new(step))),
         );
@@ -261,7 +259,7 @@ mod tests {
                 now: Time::ZERO,
                 me: Peer(0),
                 config: &(),
-                acquaintances: Acquaintances::derived(0),
+                acquaintances: PeerKeys::derived(0),
                 rng: &mut Rng::new(1),
                 cause: Cause::NONE,
                 watches_steps,
@@ -281,7 +279,7 @@ mod tests {
                 now: Time::from_secs(n.into()),
                 me: Peer(0),
                 config: &(),
-                acquaintances: Acquaintances::derived(0),
+                acquaintances: PeerKeys::derived(0),
                 rng: &mut Rng::new(1),
                 cause: Cause::NONE,
                 watches_steps: false,

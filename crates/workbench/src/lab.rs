@@ -20,7 +20,7 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | check invariants during a run | [`Options::laws`], [`laws`] |
+//! | check invariants during a run | [`Options::laws`], [`invariants`] |
 //! | record a run and read it | [`Options::out`], [`Recorded`] |
 //! | compare variants over many seeds | [`Experiment`] |
 //! | inject random faults and shrink a failure | [`hunt`] |
@@ -32,9 +32,9 @@
 //! `#[serde(crate = "peerglass_workbench::serde")]`.
 
 pub use peerglass_archive::{Recorded, RecordedError};
-pub use peerglass_catalog::{laws, protocols};
+pub use peerglass_catalog::{invariants, protocols};
 pub use peerglass_lab::experiment::{self, Experiment};
-pub use peerglass_lab::laws::{Laws, ParseLawsError};
+pub use peerglass_lab::invariants::{Invariants, ParseInvariantsError};
 pub use peerglass_lab::runner::AnyProtocol;
 pub use peerglass_lab::subject::{self, Subject, row};
 pub use peerglass_lab::summary::{self, Findings};
@@ -43,3 +43,6 @@ pub use peerglass_runner::{
     Broken, Options, Outcome, RunError, Window, record_violation, run, run_window,
 };
 pub use peerglass_trace::{Capture, Filter};
+
+// Released names.
+pub use {Invariants as Laws, ParseInvariantsError as ParseLawsError, invariants as laws};

@@ -50,18 +50,25 @@
 pub use peerglass_core::describe::Describe;
 pub use peerglass_core::message::Message;
 pub use peerglass_core::{
-    Acquaintances, Codec, Compose, Cx, Distance, Effect, Fields, Key, Operation, Outcome, Peer,
+    Codec, Compose, Cx, Distance, Effect, Fields, Key, Operation, Outcome, Peer, PeerKeys,
     Protocol, Rng, Saved, Show, Sink, Time, ToValue, Value, codec, layout, message,
     protocol as contract, show, wire,
 };
 #[doc(inline)]
 pub use peerglass_derive::{WorkbenchDescribe as Describe, WorkbenchMessage as Message};
 
+// A released name.
+pub use peerglass_core::Acquaintances;
+
 /// The discrete-event simulator, driven from code instead of a scenario file.
 pub mod sim {
     pub use peerglass_sim::{
-        ControlError, Frames, Host, HostCx, Latency, Law, Limits, LinkFault, Network, PeerFault,
-        SetupError, Simulation, Start, Stop, Violation, Watch, fault, laws, network,
+        ControlError, Frames, Host, HostCx, Invariant, Latency, Limits, LinkFault, Network,
+        PeerFault, SetupError, Simulation, Start, Stop, Violation, Watch, fault, invariants,
+        network,
     };
     pub use peerglass_trace::{Off, Recorder};
+
+    // Released names.
+    pub use peerglass_sim::{Law, laws};
 }

@@ -34,7 +34,7 @@ const LEVELS: [(&str, &[&str]); 4] = [
             "forgery memory network planner threads",
             "adapter check checkpoints fault_scheduler files heard repeat run runner",
             "hosted live search subject subject_adapter subjects",
-            "experiment hunt internal laws load plan registry released stepping to_come",
+            "experiment hunt internal invariants load plan registry released stepping to_come",
         ],
     ),
     (
@@ -82,7 +82,7 @@ const CYCLES: &[(&str, usize)] = &[
     ("crates/mail/src/subscriptions.rs", 10),
     ("crates/mesh/src/sessions.rs", 13),
     ("crates/mesh/src/wire.rs", 10),
-    ("crates/net/src/carriers/websocket.rs", 13),
+    ("crates/net/src/transports/websocket.rs", 13),
     ("crates/net/src/net.rs", 12),
     ("crates/py/src/discovery.rs", 9),
     ("crates/py/src/net.rs", 11),

@@ -2,7 +2,7 @@
 
 use peerglass_agree::Raft;
 use peerglass_agree::raft::{Body, Config, Message, Position};
-use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
+use peerglass_core::{Cx, Effect, Outcome, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 use peerglass_store::SavedFile;
 
 const ME: Peer = Peer(0);
@@ -15,7 +15,7 @@ fn call<T>(run: impl FnOnce(&mut Cx<'_, Raft>) -> T) -> (T, Outcome<Raft>) {
     };
     let mut rng = Rng::new(1);
     let mut outcome = Outcome::default();
-    let known = Acquaintances::derived(1);
+    let known = PeerKeys::derived(1);
     let mut cx = Cx::new(Time::ZERO, ME, &config, known, &mut rng, &mut outcome);
     (run(&mut cx), outcome)
 }

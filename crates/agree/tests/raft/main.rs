@@ -7,7 +7,7 @@
 )]
 
 mod disk;
-mod laws;
+mod invariants;
 mod options;
 mod progress;
 mod random_messages;

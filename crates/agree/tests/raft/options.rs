@@ -5,7 +5,7 @@ use core::time::Duration;
 use peerglass_agree::Raft;
 use peerglass_agree::raft::{Body, Config, Message, Position, Timer, Wire};
 use peerglass_core::codec::{Codec, SimulatedPeers};
-use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Peer, PeerKeys, Protocol, Rng, Time};
 
 const LEADER: Peer = Peer(1);
 const OTHER: Peer = Peer(2);
@@ -48,7 +48,7 @@ impl Server {
         };
         let mut effects = Vec::new();
         let mut last = None;
-        let peers = Acquaintances::derived(1);
+        let peers = PeerKeys::derived(1);
         let cx = &mut Cx::new(
             self.now,
             Peer(0),

@@ -1,7 +1,7 @@
 //! The random search on progress under partitions, without and with CheckQuorum and PreVote.
 
 use peerglass_agree::Raft;
-use peerglass_agree::raft::laws::Safety;
+use peerglass_agree::raft::invariants::Safety;
 use peerglass_agree::raft::{Command, Config};
 use peerglass_check::hunt::{Hunt, hunt};
 use peerglass_check::search::Exploration;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use peerglass_agree::Raft;
 use peerglass_agree::raft::{Body, Config, Entry, Message, Position, Timer, Wire};
 use peerglass_core::codec::{Codec, SimulatedPeers};
-use peerglass_core::{Acquaintances, Cx, Outcome, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Outcome, Peer, PeerKeys, Protocol, Rng, Time};
 
 /// Returns a small number, or sometimes one at which arithmetic overflows.
 fn number(rng: &mut Rng) -> u64 {
@@ -70,8 +70,8 @@ fn no_message_makes_a_server_panic() {
             let now = Time::from_secs(second);
             let mut own = Rng::new(seed);
             let mut outcome = Outcome::default();
-            let acquaintances = Acquaintances::derived(1);
-            let mut cx = Cx::new(now, Peer(0), &config, acquaintances, &mut own, &mut outcome);
+            let peer_keys = PeerKeys::derived(1);
+            let mut cx = Cx::new(now, Peer(0), &config, peer_keys, &mut own, &mut outcome);
             if rng.chance(0.2) {
                 raft.on_timer(Timer::Election, &mut cx);
             } else {

@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use peerglass_agree::Raft;
-use peerglass_agree::raft::laws::{Broken, Safety};
+use peerglass_agree::raft::invariants::{Broken, Safety};
 use peerglass_agree::raft::{Command, Config, Event, Message, Timer, Wire};
 use peerglass_core::{Compose, Cx, Peer, Protocol, Rng, Save, Saved, Time};
 use peerglass_record::Record;

@@ -10,19 +10,19 @@ use peerglass_lab::subject::{Ask, Checkpoints, Ended, Heard, Operation, Seen, Su
 use peerglass_lab::summary::{Amount, Measure};
 use peerglass_lab::units::Span;
 use peerglass_sim::Frames;
-use peerglass_sim::laws::{Breach, Law, Verdict};
+use peerglass_sim::invariants::{Breach, Invariant, Verdict};
 
 use super::{Command, Config, Entry, Event, Node, Packet, Zone};
-use crate::invariant::{self, Check, Invariant, Peers, World};
+use crate::invariant::{self, Check, NamedInvariant, Peers, World};
 use crate::mean;
 
-const INVARIANTS: &[Invariant<Node>] = &[
-    Invariant {
+const INVARIANTS: &[NamedInvariant<Node>] = &[
+    NamedInvariant {
         name: "tiling",
         says: "the zones cover the space and do not overlap",
         check: Check::Safety(tiling),
     },
-    Invariant {
+    NamedInvariant {
         name: "neighbours",
         says: "a node eventually knows the zones of its neighbours",
         check: Check::Liveness(neighbours),
@@ -139,7 +139,7 @@ impl Subject for Config {
         routes.collect()
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Node, Heard<Node>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Node, Heard<Node>>>> {
         invariant::find(INVARIANTS, name)
     }
 }

@@ -8,19 +8,19 @@ use peerglass_lab::subject::{Checkpoints, Heard, Seen, Subject};
 use peerglass_lab::summary::{Amount, Measure, Quantiles};
 use peerglass_lab::units::{Frequency, Share};
 use peerglass_sim::Frames;
-use peerglass_sim::laws::{Breach, Law, Verdict};
+use peerglass_sim::invariants::{Breach, Invariant, Verdict};
 
 use super::choker::{REGULAR_SLOTS, ROTATION, Slot};
 use super::{Bitfield, Client, Config, Connect, Event, Packet, SEED};
-use crate::invariant::{self, Check, Invariant, Peers};
+use crate::invariant::{self, Check, NamedInvariant, Peers};
 
-const INVARIANTS: &[Invariant<Client>] = &[
-    Invariant {
+const INVARIANTS: &[NamedInvariant<Client>] = &[
+    NamedInvariant {
         name: "upload-slots",
         says: "a peer unchokes at most four neighbours, and one more optimistically",
         check: Check::Safety(upload_slots),
     },
-    Invariant {
+    NamedInvariant {
         name: "no-starvation",
         says: "a newcomer is unchoked before the optimistic slot can have visited all neighbours",
         check: Check::Safety(no_starvation),
@@ -141,7 +141,7 @@ impl Subject for Config {
         ])
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Client, Heard<Client>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Client, Heard<Client>>>> {
         invariant::find(INVARIANTS, name)
     }
 }

@@ -8,13 +8,13 @@ use peerglass_lab::subject::{Checkpoints, Heard, Seen, Subject};
 use peerglass_lab::summary::{Amount, Measure};
 use peerglass_lab::units::Span;
 use peerglass_sim::Frames;
-use peerglass_sim::laws::{Breach, Law, Verdict};
+use peerglass_sim::invariants::{Breach, Invariant, Verdict};
 
 use super::{Call, Config, Mode, Site};
-use crate::invariant::{self, Check, Invariant, World};
+use crate::invariant::{self, Check, NamedInvariant, World};
 use crate::mean;
 
-const INVARIANTS: &[Invariant<Site>] = &[Invariant {
+const INVARIANTS: &[NamedInvariant<Site>] = &[NamedInvariant {
     name: "all-informed",
     says: "if a correct peer knows the rumour, all correct peers eventually do",
     check: Check::Liveness(all_informed),
@@ -83,7 +83,7 @@ impl Subject for Config {
         ])
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Site, Heard<Site>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Site, Heard<Site>>>> {
         invariant::find(INVARIANTS, name)
     }
 }

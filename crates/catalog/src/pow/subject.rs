@@ -9,20 +9,20 @@ use peerglass_lab::subject::{Checkpoints, Heard, Seen, Subject};
 use peerglass_lab::summary::{Amount, Measure};
 use peerglass_lab::units::{Share, Span};
 use peerglass_sim::Frames;
-use peerglass_sim::laws::{Breach, Law, Verdict};
+use peerglass_sim::invariants::{Breach, Invariant, Verdict};
 
 use super::tree::{GENESIS, Tree};
 use super::{ATTACKER, Attacker, Config, Event, FINAL, MERCHANT, Miner, Packet};
-use crate::invariant::{self, Check, Invariant, Peers, World};
+use crate::invariant::{self, Check, NamedInvariant, Peers, World};
 use crate::mean;
 
-const INVARIANTS: &[Invariant<Miner>] = &[
-    Invariant {
+const INVARIANTS: &[NamedInvariant<Miner>] = &[
+    NamedInvariant {
         name: "common-prefix",
         says: "honest miners eventually agree on the block at every height",
         check: Check::Liveness(common_prefix),
     },
-    Invariant {
+    NamedInvariant {
         name: "no-double-spend",
         says: "no accepted payment is undone, unless a fork replaces six blocks or more",
         check: Check::Safety(no_double_spend),
@@ -137,7 +137,7 @@ impl Subject for Config {
         ])
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Miner, Heard<Miner>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Miner, Heard<Miner>>>> {
         invariant::find(INVARIANTS, name)
     }
 }

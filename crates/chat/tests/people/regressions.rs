@@ -296,7 +296,7 @@ fn a_signed_message_cannot_be_used_by_others() {
     let now = Time::from_secs(NOW);
     let mut say = |run: &mut dyn FnMut(&mut Chat, &mut peerglass_core::Cx<'_, Chat>)| {
         let mut outcome = peerglass_core::Outcome::<Chat>::default();
-        let known = peerglass_core::Acquaintances::derived(1);
+        let known = peerglass_core::PeerKeys::derived(1);
         let mut cx = peerglass_core::Cx::new(now, Peer(5), &config, known, &mut rng, &mut outcome);
         run(&mut bob, &mut cx);
         let sent = outcome

@@ -1,6 +1,6 @@
 //! Remote contacts. The tests play the mail service.
 
-use peerglass_chat::keys::{Public, Secret};
+use peerglass_chat::keys::{PublicKey, Secret};
 use peerglass_chat::remote::Request;
 use peerglass_chat::{Chat, Command, Config, Delivery, Event};
 use peerglass_core::{Peer, Protocol};
@@ -9,7 +9,7 @@ use crate::world::{Effects, Harness, NOW, dm, join};
 
 const DAY: u64 = 24 * 3600;
 
-fn key(peer: &Harness) -> Public {
+fn key(peer: &Harness) -> PublicKey {
     Secret::new(&peer.chat.identity().0).public()
 }
 
@@ -37,7 +37,7 @@ fn together() -> (Harness, Harness) {
     (alice, bob)
 }
 
-fn deliver(requests: Vec<Request>, from: Public, to: &mut Harness) -> Effects {
+fn deliver(requests: Vec<Request>, from: PublicKey, to: &mut Harness) -> Effects {
     to.call(|chat, cx| {
         for request in requests {
             if let Request::Send { message, .. } = request {

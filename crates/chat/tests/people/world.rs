@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use peerglass_chat::hosts::Simulated;
 use peerglass_chat::{Chat, Command, Config, Delivery, Event, Message, Wire};
-use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
+use peerglass_core::{Cx, Effect, Outcome, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 use peerglass_record::{Capture, Counting};
 use peerglass_sim::{
     Detection, Frames, Host, HostCx, Impairment, Latency, LinkFault, LinkRule, Loss, Network,
@@ -314,7 +314,7 @@ impl Harness {
     pub(crate) fn call(&mut self, run: impl FnOnce(&mut Chat, &mut Cx<'_, Chat>)) -> Effects {
         let mut outcome = Outcome::default();
         let mut effects = Effects::default();
-        let known = Acquaintances::derived(1);
+        let known = PeerKeys::derived(1);
         let mut cx = Cx::new(
             self.now,
             self.me,

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use crate::model::Model;
 use crate::partition::Partitions;
-use crate::system::Surprise;
+use crate::system::InjectedFault;
 
 /// The options of [`hunt`](super::hunt).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub struct Hunt {
     /// drops.
     pub max_faults: u32,
     /// The kinds of faults.
-    pub kinds: Vec<Surprise>,
+    pub kinds: Vec<InjectedFault>,
     /// If set, the faults include [any](Partitions::Any) partitions, not only those of `model`.
     pub has_partitions: bool,
     /// The timeout for a run that never becomes quiescent: an at-rest invariant has at least this
@@ -48,7 +48,7 @@ impl Default for Hunt {
             model: Model::default(),
             seed: 1,
             max_faults: 8,
-            kinds: Surprise::ALL.into(),
+            kinds: InjectedFault::ALL.into(),
             has_partitions: true,
             patience: Duration::from_secs(60),
             duration: Duration::ZERO,

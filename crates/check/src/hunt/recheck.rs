@@ -30,7 +30,7 @@ use crate::gap::Gap;
 use crate::partition::Partitions;
 use crate::script::{Act, Cue, Origin};
 use crate::search::report::{Aborted, Exploration};
-use crate::system::{Law, Surprise, System};
+use crate::system::{InjectedFault, Invariant, System};
 
 /// The event budget of the third attempt.
 const VARIED_STEPS: u64 = 10_000;
@@ -65,8 +65,8 @@ pub fn recheck<'l, S: System>(
     system: &S,
     options: &Hunt,
     recorded: &Recorded,
-    always: Law<'l, S>,
-    at_rest: Option<Law<'l, S>>,
+    always: Invariant<'l, S>,
+    at_rest: Option<Invariant<'l, S>>,
 ) -> Result<Exploration<S>, Aborted<S>> {
     let mut options = with_faults_of(&recorded.cues, options.clone());
     options.duration = options.duration.max(recorded.violated_from);
@@ -137,12 +137,12 @@ fn with_faults_of(cues: &[Cue], mut options: Hunt) -> Hunt {
             sender.is_some_and(|sender| crashed.contains(&sender.peer))
         };
         match &cue.act {
-            Act::Lose(origin) if !is_cut_off(origin) => options.kinds.push(Surprise::Lost),
-            Act::Copy(_) => options.kinds.push(Surprise::Copied),
-            Act::Fire { is_early: true, .. } => options.kinds.push(Surprise::Early),
+            Act::Lose(origin) if !is_cut_off(origin) => options.kinds.push(InjectedFault::Lost),
+            Act::Copy(_) => options.kinds.push(InjectedFault::Copied),
+            Act::Fire { is_early: true, .. } => options.kinds.push(InjectedFault::Early),
             Act::Crash => {
                 crashed.insert(cue.peer);
-                options.kinds.push(Surprise::Crash);
+                options.kinds.push(InjectedFault::Crash);
             }
             Act::Partition(partition) => {
                 options.has_partitions |= partition.is_lasting;

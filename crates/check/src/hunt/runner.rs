@@ -15,7 +15,7 @@ use crate::row::{Fingerprint, Row};
 use crate::sampler::{self, Sampler};
 use crate::script::{Act, Cue, Origin, Partition};
 use crate::search::report::{Injected, LongRuns};
-use crate::system::{Law, System};
+use crate::system::{Invariant, System};
 use crate::world::{Action, Taken, World};
 
 /// A long run is cut once the states in memory have about this many bytes.
@@ -120,9 +120,9 @@ pub(super) struct Runner<'s, 'l, S: System> {
     /// Enables the time and memory limits. They must not cut a run that is known to fail.
     pub(super) is_limited: bool,
     /// The invariants that must hold when the system is quiescent.
-    pub(super) at_rest: Option<Law<'l, S>>,
+    pub(super) at_rest: Option<Invariant<'l, S>>,
     /// The invariants that must hold in every state.
-    always: Law<'l, S>,
+    always: Invariant<'l, S>,
     /// The states in which `always` holds.
     evaluated: HashSet<Fingerprint, FastHash>,
     /// The cached results of `at_rest`.
@@ -141,8 +141,8 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     pub(super) fn new(
         system: &'s S,
         options: &'s Hunt,
-        always: Law<'l, S>,
-        at_rest: Option<Law<'l, S>>,
+        always: Invariant<'l, S>,
+        at_rest: Option<Invariant<'l, S>>,
     ) -> Self {
         let mut world = World::new(system, options.model);
         Self {

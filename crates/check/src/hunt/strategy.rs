@@ -25,7 +25,7 @@ use super::runner::{InFlight, Runner};
 use crate::gap::{MAX_EMITTED, MAX_TIMERS};
 use crate::partition::{Partition, Partitions};
 use crate::script::{Act, Cue};
-use crate::system::{Surprise, System};
+use crate::system::{InjectedFault, System};
 
 /// Longer timers never fire, because unbounded backoff would overflow.
 pub(super) const LONGEST_TIMER: Duration = Duration::from_secs(1 << 30);
@@ -75,7 +75,7 @@ pub(super) struct Strategy {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
-    Of(Surprise),
+    Of(InjectedFault),
     Partition,
 }
 
@@ -376,10 +376,10 @@ impl Strategy {
                     Some((run.in_flight[at].to, act(run.in_flight[at].origin)))
                 };
                 match rng.pick(&self.kinds)? {
-                    Kind::Of(Surprise::Lost) => fail(Act::Lose, rng),
-                    Kind::Of(Surprise::Copied) => fail(Act::Copy, rng),
-                    Kind::Of(Surprise::Crash) => Some((any(up, rng)?, Act::Crash)),
-                    Kind::Of(Surprise::Early) => self.timer(peers.clone(), runner, rng),
+                    Kind::Of(InjectedFault::Lost) => fail(Act::Lose, rng),
+                    Kind::Of(InjectedFault::Copied) => fail(Act::Copy, rng),
+                    Kind::Of(InjectedFault::Crash) => Some((any(up, rng)?, Act::Crash)),
+                    Kind::Of(InjectedFault::Early) => self.timer(peers.clone(), runner, rng),
                     Kind::Partition => {
                         Some((0, Act::Partition(self.partition(runner, rng).into())))
                     }

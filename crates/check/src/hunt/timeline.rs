@@ -15,7 +15,7 @@ use super::strategy::{Kind, any, draw_kinds};
 use crate::gap::Gap;
 use crate::partition::Partition;
 use crate::script::{Act, Cue};
-use crate::system::{Surprise, System};
+use crate::system::{InjectedFault, System};
 
 /// The ratio of events spent on short runs to events spent on full-length runs.
 const SHORT_RATIO: u64 = 8;
@@ -79,7 +79,7 @@ enum Planned {
     /// An event of the peer with this number, which is 0 for a partition and its end.
     Event(u32, Act),
     /// A fault of the next message.
-    Message(Surprise),
+    Message(InjectedFault),
 }
 
 impl<S: System> Runner<'_, '_, S> {
@@ -123,7 +123,7 @@ impl<S: System> Runner<'_, '_, S> {
             let part = rng.unit() / f64::from(1 << (2 * rng.below(4)));
             let end = at + (self.until - at).mul_f64(part);
             match rng.pick(&kinds) {
-                Some(Kind::Of(Surprise::Crash)) => {
+                Some(Kind::Of(InjectedFault::Crash)) => {
                     let peer = rng.below(u64::from(self.peers())) as u32;
                     plan.push((at, Planned::Event(peer, Act::Crash)));
                     plan.push((end, Planned::Event(peer, Act::Start)));
@@ -146,7 +146,7 @@ impl<S: System> Runner<'_, '_, S> {
     fn advance(
         &mut self,
         at: Duration,
-        pending: &mut Vec<Surprise>,
+        pending: &mut Vec<InjectedFault>,
         rng: &mut Rng,
     ) -> Result<(), Stop<S::Error>> {
         let mut burst = Burst::new(self.peers());
@@ -164,9 +164,9 @@ impl<S: System> Runner<'_, '_, S> {
             let arriving = (0..self.run.in_flight.len()).filter(|it| self.can_arrive(*it));
             let (peer, act) = match (any(arriving, rng).map(|it| self.run.in_flight[it]), due) {
                 (Some(flight), _) => match (pending.pop_if(|_| flight.can_fail), due) {
-                    (Some(Surprise::Lost), _) => (flight.to, Act::Lose(flight.origin)),
-                    (Some(Surprise::Copied), _) => (flight.to, Act::Copy(flight.origin)),
-                    (Some(Surprise::Early), Some(due)) => fire(due, true),
+                    (Some(InjectedFault::Lost), _) => (flight.to, Act::Lose(flight.origin)),
+                    (Some(InjectedFault::Copied), _) => (flight.to, Act::Copy(flight.origin)),
+                    (Some(InjectedFault::Early), Some(due)) => fire(due, true),
                     _ => (flight.to, Act::Deliver(flight.origin)),
                 },
                 (None, Some(due)) => fire(due, false),

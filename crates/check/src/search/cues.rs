@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::path::{Detail, Moment, Trace, What};
 use crate::script::{Act, Cue, Origin};
-use crate::system::{Surprise, System};
+use crate::system::{InjectedFault, System};
 
 /// Returns the script of a run of the exhaustive search.
 pub(super) fn of_trace<S: System>(system: &S, trace: &Trace<S>) -> Vec<Cue> {
@@ -84,7 +84,12 @@ impl<'t, S: System> Script<'t, S> {
         }
     }
 
-    fn arrive(&mut self, packet: Packet<'t, S>, fault: Option<Surprise>, detail: &Detail) -> Act {
+    fn arrive(
+        &mut self,
+        packet: Packet<'t, S>,
+        fault: Option<InjectedFault>,
+        detail: &Detail,
+    ) -> Act {
         let mut equal = (0..self.in_flight.len()).filter(|at| self.in_flight[*at].0 == packet);
         // A crash cuts off the messages that were sent last.
         let at = match detail.is_cut_off {
@@ -93,7 +98,7 @@ impl<'t, S: System> Script<'t, S> {
         };
         let at = at.expect("a message of a run has been sent");
         match fault {
-            Some(Surprise::Copied) => Act::Copy(self.in_flight[at].1),
+            Some(InjectedFault::Copied) => Act::Copy(self.in_flight[at].1),
             Some(_) => Act::Lose(self.in_flight.remove(at).1),
             None => Act::Deliver(self.in_flight.remove(at).1),
         }

@@ -6,7 +6,7 @@ use core::time::Duration;
 use crate::gap::{Gap, Gaps};
 use crate::path::{Detail, GlobalEvents, Moment, Trace};
 use crate::script::Cue;
-use crate::system::{Surprise, System};
+use crate::system::{InjectedFault, System};
 use crate::world::Action;
 
 /// The result of [`explore`](super::explore).
@@ -94,10 +94,10 @@ impl Injected {
             self.count_partition(is_lasting);
         }
         match action.fault() {
-            Some(Surprise::Lost) => self.lost += 1,
-            Some(Surprise::Copied) => self.copied += 1,
-            Some(Surprise::Crash) => self.crash += 1,
-            Some(Surprise::Early) => self.early += 1,
+            Some(InjectedFault::Lost) => self.lost += 1,
+            Some(InjectedFault::Copied) => self.copied += 1,
+            Some(InjectedFault::Crash) => self.crash += 1,
+            Some(InjectedFault::Early) => self.early += 1,
             None => {}
         }
     }

@@ -4,7 +4,7 @@ use super::{Action, Step, World};
 use crate::path::{Detail, Moment, Trace, What};
 use crate::row::Row;
 use crate::script::Act;
-use crate::system::{Surprise, System};
+use crate::system::{InjectedFault, System};
 
 impl<S: System> World<'_, S> {
     /// Appends to `trace` the `outcome` of a step that leads from `row` to `next`.
@@ -59,7 +59,7 @@ impl<S: System> World<'_, S> {
             peer,
             what,
             surprise: match action {
-                Action::CutOff { .. } | Action::Drop { .. } => Some(Surprise::Lost),
+                Action::CutOff { .. } | Action::Drop { .. } => Some(InjectedFault::Lost),
                 other => other.fault(),
             },
             before: before.state.clone(),

@@ -14,7 +14,7 @@ use peerglass_core::plain::one_line;
 use peerglass_lab::Scenario;
 use peerglass_lab::hunt::FaultKind;
 use peerglass_lab::internal::invariant_names;
-use peerglass_lab::laws::{Laws, Replay};
+use peerglass_lab::invariants::{Invariants, Replay};
 use peerglass_lab::scenario::Model;
 use peerglass_lab::search::{Found, Limits, Options, Searched};
 use serde::Serialize;
@@ -39,8 +39,8 @@ pub(crate) struct CheckArgs {
     /// Invariants to check: a comma-separated list of those of the protocol, and panic
     #[arg(long = "invariants", visible_alias = "laws")]
     #[arg(value_name = "NAMES", default_value = "all")]
-    #[arg(value_parser = peerglass_catalog::laws)]
-    laws: Laws,
+    #[arg(value_parser = peerglass_catalog::invariants)]
+    laws: Invariants,
     /// Search for the shortest run in which a peer emits this event, instead of a violation
     #[arg(long, value_name = "EVENT", conflicts_with = "laws")]
     reach: Option<String>,
@@ -111,7 +111,7 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
     let found = searched.found.as_ref();
     let case = found.map(|found| write_case(args, &scenario, found, output));
     let report = Report {
-        laws: args.reach.is_none().then(|| args.laws.to_string()),
+        selection: args.reach.is_none().then(|| args.laws.to_string()),
         invariants: match args.reach {
             Some(_) => Vec::new(),
             None => invariant_names(&scenario, &args.laws, false),
@@ -147,7 +147,7 @@ fn in_python(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure> {
             "permanent_crashes": args.permanent_crashes.then_some(true),
         },
     });
-    let unsupported = [("--invariants", args.laws != Laws::all())];
+    let unsupported = [("--invariants", args.laws != Invariants::all())];
     python::search(&args.scenario, args.out.as_deref(), &options, &unsupported)
 }
 
@@ -171,7 +171,7 @@ fn write_case(
         return Err(error).while_doing(doing);
     }
     let replay = match found.law {
-        Some(law) => Replay::of(&file, seed, law).to_string(),
+        Some(invariant) => Replay::of(&file, seed, invariant).to_string(),
         None => Hint::new("sim").arg(&file).to_string(),
     };
     Ok(Case {
@@ -197,7 +197,7 @@ struct Case {
 /// The result of a search.
 struct Report<'a> {
     /// The value of `--invariants`; `None` with `--reach`.
-    laws: Option<String>,
+    selection: Option<String>,
     invariants: Vec<&'static str>,
     case: Option<Case>,
     searched: &'a Searched,
@@ -228,7 +228,7 @@ impl Serialize for Report<'_> {
         let found = searched.found.as_ref();
         let events = found.into_iter().flat_map(|found| &found.order);
         Flat {
-            laws: self.laws.as_deref(),
+            laws: self.selection.as_deref(),
             invariants: &self.invariants,
             covered: &searched.covered,
             complete: searched.is_complete,
@@ -255,11 +255,14 @@ impl fmt::Display for Report<'_> {
             Some(_) => ", but the search is incomplete",
             None => " within these bounds",
         };
-        match (&searched.found, &self.laws) {
+        match (&searched.found, &self.selection) {
             (Some(found), _) => writeln!(f, "{found}")?,
             (None, Some(_)) => {
-                let laws = self.invariants.join(", ");
-                writeln!(f, "no violation was found{verdict}\n  invariants {laws}")?
+                let invariants = self.invariants.join(", ");
+                writeln!(
+                    f,
+                    "no violation was found{verdict}\n  invariants {invariants}"
+                )?
             }
             (None, None) => writeln!(f, "the event was not reached{verdict}")?,
         }

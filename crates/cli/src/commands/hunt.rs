@@ -17,7 +17,7 @@ use peerglass_lab::hunt::{
     Case, Drawing, FaultKind, Found, Hunt, HuntError, Outcome, Shrunk, Tally, Watcher,
 };
 use peerglass_lab::internal::invariant_names;
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_lab::memory;
 use peerglass_runs::Broken;
 use serde::Serialize;
@@ -120,7 +120,7 @@ fn in_python(args: &HuntArgs, output: Output) -> Result<ExitCode, Failure> {
     });
     let unsupported = [
         ("--byzantine", args.byzantine),
-        ("--check", args.check != Laws::all()),
+        ("--check", args.check != Invariants::all()),
         ("--keep-going", args.keep_going),
         ("--shrink", args.shrink != DEFAULT_SHRINK),
         ("--threads", args.threads.is_some_and(|it| it > 1)),

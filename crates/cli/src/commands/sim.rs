@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use peerglass_core::plain::one_line;
 use peerglass_lab::internal::source_text;
-use peerglass_lab::laws::LawName;
+use peerglass_lab::invariants::InvariantName;
 use peerglass_lab::scenario::ProtocolSpec;
 use peerglass_lab::{Panic, Scenario, Violation};
 use peerglass_runs::{Options, Outcome, Window};
@@ -45,9 +45,9 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     } else if outcome.broken.is_none() {
         refuse_python_case(&args.scenario, source_text(&scenario))?;
     }
-    let laws = args.check.as_ref().map_or_else(String::new, |laws| {
+    let invariants = args.check.as_ref().map_or_else(String::new, |invariants| {
         format!(
-            "\n  invariants {laws}: {}",
+            "\n  invariants {invariants}: {}",
             if outcome.broken.is_some() {
                 "violated"
             } else {
@@ -61,7 +61,7 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
     let title = heading(outcome.summary.title(), scenario.peers, args.peers);
     let metrics = outcome.summary.metrics();
     let text = format_args!(
-        "{title}{laws}{}\n{metrics}{}{}",
+        "{title}{invariants}{}\n{metrics}{}{}",
         unmet.collect::<String>(),
         faults(&outcome.faults),
         speed(&outcome),
@@ -227,7 +227,7 @@ pub(crate) fn simulate(
 /// Formats an invariant violation, with the source location if it is a panic.
 pub(crate) fn describe_violation(violation: &Violation) -> String {
     // Only the last panic's location is known, and with this invariant it ended the run.
-    match panics::last().filter(|_| violation.law == LawName::Panic.name()) {
+    match panics::last().filter(|_| violation.law == InvariantName::Panic.name()) {
         Some(place) => format!("{violation}\n  where      {place}"),
         None => violation.to_string(),
     }

@@ -20,7 +20,7 @@
 //!
 //! | to | use |
 //! |---|---|
-//! | check invariants (*laws*) during a run | [`Options::laws`], [`laws`] |
+//! | check invariants during a run | [`Options::laws`], [`invariants`] |
 //! | record a run and read it | [`Options::out`], [`Recorded`] |
 //! | compare variants over many seeds | [`Experiment`] |
 //! | inject random faults and shrink a failure | [`hunt`] |

@@ -20,11 +20,14 @@
 //! a [`Transport`] carries frames to other peers.
 
 pub use peerglass_net::{
-    About, Address, Answer, AskError, Broadcast, Card, CardError, Carrier, Config, Contact,
-    DialFailure, Hint, Id, Incoming, Item, Message, Net, OpenError, Payload, Priority, Public,
-    PublicKey, Question, ReachError, Received, ReceivedBroadcast, Redelivery, Request,
-    RequestError, SendError, Sent, Settings, SettingsError, Signal, State, Stopped, Stranger,
-    Strangers, Stuck, Tier, TimeoutError, Transport, TransportInfo, Trouble, Unanswered,
-    Undelivered, Unsent, World, bundles, carrier, carriers, connect, credits, detached, discovery,
-    gateways, mesh, mix, payload, services, subscriptions, testing, topics,
+    Address, Answer, AskError, Broadcast, Card, CardError, Config, Contact, DialFailure, Hint, Id,
+    Incoming, Item, Message, Net, OpenError, Payload, Priority, PublicKey, Question, ReachError,
+    Received, ReceivedBroadcast, Redelivery, Request, RequestError, SendError, Sent, Settings,
+    SettingsError, Signal, State, Stopped, Stranger, Strangers, Stuck, Tier, TimeoutError,
+    Transport, TransportFault, TransportInfo, Unanswered, Undelivered, Unsent, World, bundles,
+    connect, credits, detached, discovery, gateways, mesh, mix, payload, services, subscriptions,
+    testing, topics, transport, transports,
 };
+
+// Released names.
+pub use peerglass_net::{About, Carrier, Public, Trouble, carrier, carriers};

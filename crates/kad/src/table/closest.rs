@@ -5,7 +5,7 @@
 
 use core::ops::Range;
 
-use peerglass_core::{Acquaintances, Key, Peer};
+use peerglass_core::{Key, Peer, PeerKeys};
 use smallvec::SmallVec;
 
 use super::sketch::{SKETCHED, bit, first, set_bits};
@@ -19,16 +19,10 @@ impl Table {
         target: Key,
         n: usize,
         skip: Peer,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         out: &mut Vec<Peer>,
     ) {
-        self.closest_except(
-            target,
-            n,
-            self.locate(skip, acquaintances),
-            acquaintances,
-            out,
-        );
+        self.closest_except(target, n, self.locate(skip, peer_keys), peer_keys, out);
     }
 
     /// Like `closest`, for an excluded peer whose location is already known.
@@ -37,7 +31,7 @@ impl Table {
         target: Key,
         n: usize,
         skip: Location,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         out: &mut Vec<Peer>,
     ) {
         let end = out.len() + n;
@@ -45,7 +39,7 @@ impl Table {
             let bucket = self.range_of(index);
             let needed = end - out.len();
             if bucket.len() > SKETCHED {
-                self.closest_in_large_bucket(bucket, target, needed, skip.peer, acquaintances, out);
+                self.closest_in_large_bucket(bucket, target, needed, skip.peer, peer_keys, out);
             } else if let Some(sketch) = self.contacts.sketch(index) {
                 let skipped = skip
                     .at
@@ -61,7 +55,7 @@ impl Table {
                     );
                     out.extend(set_bits(closest).map(at));
                     out.extend(
-                        sorted_by_full_key(set_bits(undecided).map(at), target, acquaintances)
+                        sorted_by_full_key(set_bits(undecided).map(at), target, peer_keys)
                             .iter()
                             .take(left as usize),
                     );
@@ -85,14 +79,14 @@ impl Table {
         target: Key,
         n: usize,
         skip: Peer,
-        acquaintances: Acquaintances<'_>,
+        peer_keys: PeerKeys<'_>,
         out: &mut Vec<Peer>,
     ) {
         let eligible = bucket
             .map(|at| self.contacts.get(at))
             .filter(|contact| contact.is_healthy() && contact.peer != skip);
         let mut near: Vec<_> = eligible
-            .map(|contact| (acquaintances.key(contact.peer) ^ target, contact.peer))
+            .map(|contact| (peer_keys.key(contact.peer) ^ target, contact.peer))
             .collect();
         if near.len() > n {
             near.select_nth_unstable(n);
@@ -135,11 +129,11 @@ impl Table {
 fn sorted_by_full_key(
     peers: impl Iterator<Item = Peer>,
     target: Key,
-    acquaintances: Acquaintances<'_>,
+    peer_keys: PeerKeys<'_>,
 ) -> SmallVec<[Peer; 4]> {
     let mut peers: SmallVec<[Peer; 4]> = peers.collect();
     if peers.len() > 1 {
-        peers.sort_unstable_by_key(|peer| (acquaintances.key(*peer) ^ target, *peer));
+        peers.sort_unstable_by_key(|peer| (peer_keys.key(*peer) ^ target, *peer));
     }
     peers
 }

@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use super::*;
 
 const SEED: u64 = 5;
-const DERIVED: Acquaintances<'static> = Acquaintances::derived(SEED);
+const DERIVED: PeerKeys<'static> = PeerKeys::derived(SEED);
 const ME: Peer = Peer(u32::MAX);
 
 fn table() -> Table {
@@ -266,14 +266,14 @@ fn address_groups_are_capped_and_ungrouped_peers_are_not() {
         group_per_bucket: 2,
         ..Config::default()
     };
-    let acquaintances = Acquaintances::Known(&Subnets);
+    let peer_keys = PeerKeys::Known(&Subnets);
     let mut table = table();
     for peer in 0..500 {
-        table.insert(Peer(peer), Time::ZERO, acquaintances, &config);
+        table.insert(Peer(peer), Time::ZERO, peer_keys, &config);
     }
     let of = |contacts: &mut dyn Iterator<Item = Contact>, group| {
         contacts
-            .filter(|c| acquaintances.group(c.peer) == group)
+            .filter(|c| peer_keys.group(c.peer) == group)
             .count()
     };
     assert!(

@@ -3,11 +3,11 @@
 use core::time::Duration;
 
 use peerglass_core::describe::Step;
-use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_kad::{Config, Kad, Message, Name, Request, Response, Target, Timer};
 
 pub(super) const ME: Peer = Peer(500_000);
-pub(super) const ACQUAINTANCES: Acquaintances<'static> = Acquaintances::derived(4);
+pub(super) const PEER_KEYS: PeerKeys<'static> = PeerKeys::derived(4);
 
 /// The peer under test, with its clock and timers.
 pub(super) struct Fixture {
@@ -56,7 +56,7 @@ impl Fixture {
                 self.now,
                 ME,
                 &self.config,
-                ACQUAINTANCES,
+                PEER_KEYS,
                 &mut rng,
                 &mut effects,
             ),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::time::Duration;
 
 use peerglass_core::{
-    Acquaintances, Cx, Describe, Distance, Effect, Key, Operation, Peer, Protocol, Rng, Time,
+    Cx, Describe, Distance, Effect, Key, Operation, Peer, PeerKeys, Protocol, Rng, Time,
 };
 use peerglass_kad::{Config, Event, Kad, Message, Name, Request, Response, Target, Timer};
 
@@ -100,7 +100,7 @@ impl Net {
             self.now,
             peer,
             &self.config,
-            Acquaintances::derived(SEED),
+            PeerKeys::derived(SEED),
             &mut rng,
             &mut effects,
         );
@@ -191,7 +191,7 @@ impl Net {
     }
 
     pub(crate) fn key(&self, peer: Peer) -> Key {
-        Acquaintances::derived(SEED).key(peer)
+        PeerKeys::derived(SEED).key(peer)
     }
 
     /// Returns the ground truth: the `n` live peers closest to `key`, closest first.

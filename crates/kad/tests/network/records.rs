@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_core::{Acquaintances, Cx, Peer, Rng};
+use peerglass_core::{Cx, Peer, PeerKeys, Rng};
 use peerglass_kad::validator::Newest;
 use peerglass_kad::{Config, Event, Kad, Name, PutError, Record, Request, Validators};
 
@@ -51,7 +51,7 @@ fn held(net: &Net, peer: Peer, key: &Name) -> Option<Arc<[u8]>> {
         net.now,
         peer,
         &net.config,
-        Acquaintances::derived(SEED),
+        PeerKeys::derived(SEED),
         &mut rng,
         &mut effects,
     );

@@ -8,7 +8,7 @@
 
 use super::Rules;
 use crate::scenario::{
-    Fault, FaultSpec, PeerRange, PeerTrouble, ScenarioError, Table, fixed_members,
+    Fault, FaultSpec, PeerFaultSpec, PeerRange, ScenarioError, Table, fixed_members,
 };
 use crate::units::Span;
 
@@ -39,8 +39,8 @@ impl<'a> Contradictions<'a> {
             let Fault::Peers { who, what } = &fault.what else {
                 continue;
             };
-            let crash = matches!(what, PeerTrouble::Crash { .. });
-            if !crash && !matches!(what, PeerTrouble::Restart { .. }) {
+            let crash = matches!(what, PeerFaultSpec::Crash { .. });
+            if !crash && !matches!(what, PeerFaultSpec::Restart { .. }) {
                 continue;
             }
             match fixed_members(rules.scenario, who).filter(|_| fault.within.is_zero()) {
@@ -138,7 +138,7 @@ fn event(at: Span, fault: &FaultSpec, table: Table<'static>) -> Event {
     let until = matches!(
         fault.what,
         Fault::Peers {
-            what: PeerTrouble::Crash { .. },
+            what: PeerFaultSpec::Crash { .. },
             ..
         }
     )

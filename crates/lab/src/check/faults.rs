@@ -4,7 +4,7 @@
 use super::Rules;
 use super::contradictions::Contradictions;
 use crate::scenario::{
-    Behaviour, Fault, FaultSpec, Lie, LinkTrouble, MAX_PEERS, Near, PeerRange, PeerTrouble,
+    Behaviour, Fault, FaultSpec, Lie, LinkFaultSpec, MAX_PEERS, Near, PeerFaultSpec, PeerRange,
     ScenarioError, Scope, Table, fixed_members,
 };
 use crate::units::Share;
@@ -41,7 +41,7 @@ impl Rules<'_> {
             match &fault.what {
                 Fault::Peers { who, what } => self.peer_fault(table, &fault, who, *what)?,
                 Fault::Links {
-                    what: LinkTrouble::Delay(extra),
+                    what: LinkFaultSpec::Delay(extra),
                     ..
                 } => {
                     self.require(!extra.is_zero(), table, "extra", || {
@@ -138,15 +138,17 @@ impl Rules<'_> {
         table: Table<'_>,
         fault: &FaultSpec,
         who: &Scope,
-        what: PeerTrouble,
+        what: PeerFaultSpec,
     ) -> Result<(), ScenarioError> {
         match what {
-            PeerTrouble::Crash { .. } | PeerTrouble::Freeze => self.have_joined(table, fault, who),
-            PeerTrouble::Restart { .. } => self.follows_a_crash(table, fault),
-            PeerTrouble::Slow { each } => self.require(!each.is_zero(), table, "each", || {
+            PeerFaultSpec::Crash { .. } | PeerFaultSpec::Freeze => {
+                self.have_joined(table, fault, who)
+            }
+            PeerFaultSpec::Restart { .. } => self.follows_a_crash(table, fault),
+            PeerFaultSpec::Slow { each } => self.require(!each.is_zero(), table, "each", || {
                 "`each`, the processing time of a slow peer, must be above zero".into()
             }),
-            PeerTrouble::Clock { drift_ppm, .. } => self.require(
+            PeerFaultSpec::Clock { drift_ppm, .. } => self.require(
                 (-999_999.0..=1e9).contains(&drift_ppm),
                 table,
                 "drift_ppm",
@@ -157,8 +159,8 @@ impl Rules<'_> {
                     )
                 },
             ),
-            PeerTrouble::Byzantine { behaviour } => self.behaviour(table, behaviour),
-            PeerTrouble::Throttle { .. } | PeerTrouble::Disk { .. } => Ok(()),
+            PeerFaultSpec::Byzantine { behaviour } => self.behaviour(table, behaviour),
+            PeerFaultSpec::Throttle { .. } | PeerFaultSpec::Disk { .. } => Ok(()),
         }
     }
 
@@ -227,7 +229,7 @@ impl Rules<'_> {
             matches!(
                 fault.what,
                 Fault::Peers {
-                    what: PeerTrouble::Crash { .. },
+                    what: PeerFaultSpec::Crash { .. },
                     ..
                 }
             ) && fault.at <= restart.at

@@ -6,7 +6,7 @@
 use crate::interface::Feature;
 use crate::scenario::{
     BandwidthSpec, Behaviour, BlockOrder, Fault, Item, JoinSpec, LatencySpec, Lie, MODEL,
-    NetworkSpec, Operation, PeerTrouble, Scenario, SpreadSpec, Table, Transport,
+    NetworkSpec, Operation, PeerFaultSpec, Scenario, SpreadSpec, Table, Transport,
 };
 
 impl Scenario {
@@ -91,7 +91,7 @@ impl<'a> Unused<'a> {
         if protocol.ignores(scenario, Feature::Disk) {
             let why = format!("peers of `{name}` save nothing to disk");
             for (table, fault) in scenario.faults() {
-                let is_disk = matches!(peer_fault(&fault.what), Some(PeerTrouble::Disk { .. }));
+                let is_disk = matches!(peer_fault(&fault.what), Some(PeerFaultSpec::Disk { .. }));
                 self.report(table, &[("state", is_disk)], &why);
             }
         }
@@ -103,7 +103,10 @@ impl<'a> Unused<'a> {
         let table = Table::only("network");
         let mut faults = self.scenario.faults();
         let is_throttled = faults.any(|(_, fault)| {
-            matches!(peer_fault(&fault.what), Some(PeerTrouble::Throttle { .. }))
+            matches!(
+                peer_fault(&fault.what),
+                Some(PeerFaultSpec::Throttle { .. })
+            )
         });
         if !self.scenario.has_limited_links() && !is_throttled {
             let keys = [
@@ -225,12 +228,12 @@ impl<'a> Unused<'a> {
 fn behaviour(fault: &Fault) -> Option<Behaviour> {
     match (fault, peer_fault(fault)) {
         (Fault::Swarm { behaviour, .. }, _) => *behaviour,
-        (_, Some(PeerTrouble::Byzantine { behaviour })) => Some(behaviour),
+        (_, Some(PeerFaultSpec::Byzantine { behaviour })) => Some(behaviour),
         _ => None,
     }
 }
 
-fn peer_fault(fault: &Fault) -> Option<PeerTrouble> {
+fn peer_fault(fault: &Fault) -> Option<PeerFaultSpec> {
     match fault {
         Fault::Peers { what, .. } => Some(*what),
         _ => None,

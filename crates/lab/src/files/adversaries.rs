@@ -1,6 +1,6 @@
 //! The messages of the built-in stack, as Byzantine peers alter them ([`super::attacker`]).
 
-use peerglass_core::{Acquaintances, Effect, Key, Rng};
+use peerglass_core::{Effect, Key, PeerKeys, Rng};
 use peerglass_kad as kad;
 use peerglass_sim::{Adversary, Altered};
 use peerglass_stack::{Message, Stack};
@@ -16,7 +16,7 @@ use crate::units::Share;
 pub(super) struct StackMessages;
 
 impl Messages<Message> for StackMessages {
-    fn query(&self, message: &Message, keys: Acquaintances<'_>) -> Option<(u64, Key)> {
+    fn query(&self, message: &Message, keys: PeerKeys<'_>) -> Option<(u64, Key)> {
         let Message::Kad(kad::Message::Request { id, request }) = message else {
             return None;
         };

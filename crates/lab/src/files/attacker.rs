@@ -17,7 +17,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use peerglass_core::{Acquaintances, Effect, Key, Peer, Protocol, Rng};
+use peerglass_core::{Effect, Key, Peer, PeerKeys, Protocol, Rng};
 use peerglass_sim::{Adversary, Altered};
 
 use crate::forgery;
@@ -31,7 +31,7 @@ const MAX_PENDING: usize = 256;
 /// Access to the parts of an implementation's messages that Byzantine peers alter.
 pub trait Messages<M>: Send + Sync {
     /// Returns the id and the key of a DHT query, if `message` is one.
-    fn query(&self, message: &M, keys: Acquaintances<'_>) -> Option<(u64, Key)>;
+    fn query(&self, message: &M, keys: PeerKeys<'_>) -> Option<(u64, Key)>;
 
     /// Returns whether the query `message` of `from` is for providers. The default suits an
     /// implementation in which only the responses to such queries list providers.
@@ -73,7 +73,7 @@ pub(crate) struct Attacker<M> {
 }
 
 impl<P: Protocol<Message: 'static>> Adversary<P> for Attacker<P::Message> {
-    fn observe(&mut self, from: Peer, message: &P::Message, keys: Acquaintances<'_>) {
+    fn observe(&mut self, from: Peer, message: &P::Message, keys: PeerKeys<'_>) {
         let lies_about_providers = self.behaviour == Behaviour::Lie(Lie::Providers);
         if let Some((id, key)) = self.messages.query(message, keys)
             && (!lies_about_providers || self.messages.seeks_providers(from, message))

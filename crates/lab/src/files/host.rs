@@ -206,7 +206,7 @@ pub struct LabHost {
     pub arrived: u64,
     /// The first invalid block that the protocol accepted, and the number of such blocks. A block
     /// is invalid if it belongs to no content of the run or has the wrong size. See
-    /// [`crate::laws::Blocks`].
+    /// [`crate::invariants::Blocks`].
     pub wrong: Option<(Cid, u64)>,
     /// Whether the peer shares a DAG after fetching it. In a scenario, this applies only to the
     /// contents that set `reshare` or `swarm`.

@@ -12,7 +12,7 @@
 //! | `resume` | the downloads that resume after a restart |
 //! | `seeding` | the departure of a peer after its downloads |
 //! | `attacker`, `adversaries` | Byzantine behaviours, and how they alter the stack's messages |
-//! | [`laws`], [`summary`] | invariants, and the results of a run |
+//! | [`invariants`], [`summary`] | invariants, and the results of a run |
 //! | [`suite`], [`suite_sim`] | the conformance suite, and its runner for the simulator |
 //!
 //! `Orders` are the planned operations of a run, and an `Answer` is the result of one. The
@@ -24,8 +24,8 @@ pub(crate) mod attacker;
 mod check;
 pub mod content;
 pub mod host;
+pub mod invariants;
 pub(crate) mod kad_wire;
-pub mod laws;
 pub mod plan;
 pub(crate) mod resume;
 pub mod scenario;
@@ -40,14 +40,14 @@ use std::sync::Arc;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Codec, Key, Peer};
-use peerglass_sim::{Adversary, Frames, Law, Simulation};
+use peerglass_sim::{Adversary, Frames, Invariant, Simulation};
 use peerglass_stack::{Command, Config, Message, Stack, Tag, Wire};
 use peerglass_store::Cid;
 use peerglass_trace::Recorder;
 
 use crate::adapter::Adapter;
 use crate::checkpoints::Checkpoints;
-use crate::interface::{ContentError, InjectError, Laws, PlanError, Reply, Requested};
+use crate::interface::{ContentError, InjectError, Invariants, PlanError, Reply, Requested};
 use crate::outcomes::Outcomes;
 use crate::planner::{Commands, Planner};
 use crate::run::Run;
@@ -59,6 +59,9 @@ use host::{Answered, Catalogue, LabHost};
 use plan::Orders;
 use resume::Downloads;
 use summary::{StoresAnswers, Summary};
+
+// A released name.
+pub use invariants as laws;
 
 /// The simulation of peers that share files: the real stack, with the lab's local application.
 pub type LabSimulation<R> = Simulation<Stack, LabHost, R>;
@@ -222,20 +225,20 @@ impl Adapter for Files {
     }
 
     fn law_names() -> &'static [&'static str] {
-        laws::NAMES
+        invariants::NAMES
     }
 
     fn law_statements() -> Vec<(&'static str, &'static str)> {
-        laws::statements()
+        invariants::statements()
     }
 
     fn laws(
         &self,
-        wanted: &Laws,
+        wanted: &Invariants,
         joins: &[Join],
         operations: &Orders,
-    ) -> Vec<Box<dyn Law<Stack, LabHost>>> {
-        laws::wanted(wanted, joins, operations, &self.catalogue)
+    ) -> Vec<Box<dyn Invariant<Stack, LabHost>>> {
+        invariants::wanted(wanted, joins, operations, &self.catalogue)
     }
 
     fn to_come(scenario: &Scenario) -> Findings {

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::path::Path;
 
-use crate::laws::Replay;
+use crate::invariants::Replay;
 
 use super::Shrunk;
 

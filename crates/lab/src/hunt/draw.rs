@@ -16,8 +16,8 @@ use peerglass_core::{Key, Peer, Rng};
 use super::kinds::FaultKind;
 use crate::files::value;
 use crate::scenario::{
-    Behaviour, ContentSpec, DiskState, Fault, FaultSpec, Lie, LinkTrouble, Near, Operation,
-    PeerRange, PeerTrouble, Scenario, Scope, WorkloadSpec,
+    Behaviour, ContentSpec, DiskState, Fault, FaultSpec, Lie, LinkFaultSpec, Near, Operation,
+    PeerFaultSpec, PeerRange, Scenario, Scope, WorkloadSpec,
 };
 use crate::units::{Rate, Share, Skew, Span};
 
@@ -166,18 +166,18 @@ impl FaultGenerator<'_> {
             self.pick(benign)
         };
         let what = match kind {
-            Draw::Crash => PeerTrouble::Crash {
+            Draw::Crash => PeerFaultSpec::Crash {
                 keep_state: self.coin() || self.keeps_disks,
             },
             Draw::Restart => return self.restart(),
-            Draw::Freeze => PeerTrouble::Freeze,
-            Draw::Slow => PeerTrouble::Slow {
+            Draw::Freeze => PeerFaultSpec::Freeze,
+            Draw::Slow => PeerFaultSpec::Slow {
                 each: self.millis(&[5, 20, 100, 500]),
             },
             Draw::Clock => {
                 let skew = self.pick(&[0i64, 200, 5_000, 60_000])
                     * if self.coin() { 1_000_000 } else { -1_000_000 };
-                PeerTrouble::Clock {
+                PeerFaultSpec::Clock {
                     skew: Skew(skew),
                     drift_ppm: self.pick(&[0.0, -500.0, 500.0, 100_000.0]),
                 }
@@ -185,15 +185,15 @@ impl FaultGenerator<'_> {
             Draw::Throttle => {
                 let rate = Rate(self.pick(&[1_250.0, 12_500.0, 125_000.0]));
                 let (up, down) = self.pick(&[(true, false), (false, true), (true, true)]);
-                PeerTrouble::Throttle {
+                PeerFaultSpec::Throttle {
                     up: up.then_some(rate),
                     down: down.then_some(rate),
                 }
             }
-            Draw::Disk => PeerTrouble::Disk {
+            Draw::Disk => PeerFaultSpec::Disk {
                 state: self.pick(&[DiskState::Full, DiskState::Broken, DiskState::Corrupt]),
             },
-            Draw::Byzantine => PeerTrouble::Byzantine {
+            Draw::Byzantine => PeerFaultSpec::Byzantine {
                 behaviour: self.behaviour(),
             },
             Draw::Sybils => return self.sybils(),
@@ -205,12 +205,12 @@ impl FaultGenerator<'_> {
                 fault.lasting = fault.lasting.or_else(|| Some(self.percent_of_run(1, 9)));
                 return fault;
             }
-            Draw::Loss => return self.links(|this| LinkTrouble::Loss(this.share())),
+            Draw::Loss => return self.links(|this| LinkFaultSpec::Loss(this.share())),
             Draw::Delay => {
                 return self
-                    .links(|this| LinkTrouble::Delay(this.millis(&[100, 500, 2_000, 15_000])));
+                    .links(|this| LinkFaultSpec::Delay(this.millis(&[100, 500, 2_000, 15_000])));
             }
-            Draw::Duplicate => return self.links(|this| LinkTrouble::Duplicate(this.share())),
+            Draw::Duplicate => return self.links(|this| LinkFaultSpec::Duplicate(this.share())),
         };
         let within = if self.rng.below(4) == 0 {
             self.percent_of_run(0, 20)
@@ -228,7 +228,7 @@ impl FaultGenerator<'_> {
             matches!(
                 fault.what,
                 Fault::Peers {
-                    what: PeerTrouble::Crash { .. },
+                    what: PeerFaultSpec::Crash { .. },
                     ..
                 }
             ) && fault.lasting.is_none()
@@ -248,7 +248,7 @@ impl FaultGenerator<'_> {
                 let after = Span(at.0 + within.0 + self.percent_of_run(1, 40).0);
                 let what = Fault::Peers {
                     who: who.clone(),
-                    what: PeerTrouble::Restart { keep_state },
+                    what: PeerFaultSpec::Restart { keep_state },
                 };
                 FaultSpec {
                     at: after,
@@ -265,7 +265,7 @@ impl FaultGenerator<'_> {
                     Span::default(),
                     Fault::Peers {
                         who,
-                        what: PeerTrouble::Crash { keep_state },
+                        what: PeerFaultSpec::Crash { keep_state },
                     },
                 )
             }
@@ -337,7 +337,7 @@ impl FaultGenerator<'_> {
         targets.swap_remove(which)
     }
 
-    fn links(&mut self, what: impl FnOnce(&mut Self) -> LinkTrouble) -> FaultSpec {
+    fn links(&mut self, what: impl FnOnce(&mut Self) -> LinkFaultSpec) -> FaultSpec {
         let what = what(self);
         let (from, to) = match self.rng.below(3) {
             0 => (self.who(), Scope::all()),

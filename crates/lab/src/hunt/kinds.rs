@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use peerglass_check::{Limits, Model, Partitions, Surprise};
+use peerglass_check::{InjectedFault, Limits, Model, Partitions};
 use thiserror::Error;
 
 /// A kind of fault that a search may inject. The model checker supports the variants up to
@@ -37,12 +37,12 @@ pub enum FaultKind {
     Byzantine,
 }
 
-/// Each kind with its name. `Surprise` is the model checker's type for an injected fault.
+/// Each kind with its name.
 const NAMES: [(FaultKind, &str); 12] = [
-    (FaultKind::Lost, Surprise::Lost.name()),
-    (FaultKind::Copied, Surprise::Copied.name()),
-    (FaultKind::Crash, Surprise::Crash.name()),
-    (FaultKind::Early, Surprise::Early.name()),
+    (FaultKind::Lost, InjectedFault::Lost.name()),
+    (FaultKind::Copied, InjectedFault::Copied.name()),
+    (FaultKind::Crash, InjectedFault::Crash.name()),
+    (FaultKind::Early, InjectedFault::Early.name()),
     (FaultKind::Partition, "partition"),
     (FaultKind::HealingPartition, "healing-partition"),
     (FaultKind::Freeze, "freeze"),

@@ -38,7 +38,7 @@ use serde::Serialize;
 use thiserror::Error;
 
 use crate::content::ContentError;
-use crate::interface::{GENERAL, Laws};
+use crate::interface::{GENERAL, Invariants};
 use crate::run::RunError;
 use crate::runner::Prepared;
 use crate::scenario::Scenario;
@@ -77,7 +77,7 @@ pub enum HuntError {
 #[doc(alias("fuzz", "shrink"))]
 pub struct Hunt {
     scenario: Scenario,
-    laws: Laws,
+    invariants: Invariants,
     drawing: Drawing,
     /// The fault kinds to inject. `None` means all except the Byzantine ones.
     kinds: Option<Vec<FaultKind>>,
@@ -88,7 +88,7 @@ impl fmt::Debug for Hunt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Hunt")
             .field("scenario", &self.scenario)
-            .field("laws", &self.laws)
+            .field("laws", &self.invariants)
             .field("drawing", &self.drawing)
             .finish_non_exhaustive()
     }
@@ -152,11 +152,15 @@ pub(crate) struct Trial {
 impl Hunt {
     /// Prepares a hunt for a run of `scenario` that violates one of `laws`. This reads the
     /// scenario's content.
-    pub fn new(scenario: Scenario, laws: Laws, drawing: Drawing) -> Result<Self, ContentError> {
+    pub fn new(
+        scenario: Scenario,
+        invariants: Invariants,
+        drawing: Drawing,
+    ) -> Result<Self, ContentError> {
         let prepared = scenario.registry_entry().prepare(&scenario)?;
         Ok(Self {
             scenario,
-            laws,
+            invariants,
             drawing,
             kinds: None,
             prepared,
@@ -246,14 +250,18 @@ impl Hunt {
 /// and otherwise in a model check.
 #[doc(hidden)]
 #[must_use]
-pub fn invariant_names(scenario: &Scenario, laws: &Laws, is_hunt: bool) -> Vec<&'static str> {
+pub fn invariant_names(
+    scenario: &Scenario,
+    invariants: &Invariants,
+    is_hunt: bool,
+) -> Vec<&'static str> {
     let general = GENERAL.iter().filter(|name| is_hunt || **name == "panic");
     let own = match is_hunt {
         true => scenario.registry_entry().laws(),
         false => scenario.registry_entry().state_laws(),
     };
     let all = own.iter().chain(general).copied();
-    all.filter(|name| laws.wants(name)).collect()
+    all.filter(|name| invariants.wants(name)).collect()
 }
 
 /// The state shared by the threads of a hunt.
@@ -283,9 +291,12 @@ impl SeedQueue<'_> {
                 return;
             }
             let scenario = self.hunt.scenario(seed);
-            let trial = trial(&scenario, &self.hunt.laws, &self.hunt.prepared, &|| {
-                !self.is_cancelled(seed)
-            });
+            let trial = trial(
+                &scenario,
+                &self.hunt.invariants,
+                &self.hunt.prepared,
+                &|| !self.is_cancelled(seed),
+            );
             let ends = trial
                 .as_ref()
                 .map_or(true, |trial| trial.violation.is_some() && !self.keep_going);
@@ -316,14 +327,14 @@ impl Tally {
 /// `false`.
 pub(crate) fn trial(
     scenario: &Scenario,
-    laws: &Laws,
+    invariants: &Invariants,
     prepared: &Arc<dyn Prepared>,
     should_continue: &dyn Fn() -> bool,
 ) -> Result<Trial, HuntError> {
     let seed = scenario.seed;
     catching_panics(seed, || {
         let prepared = Arc::clone(prepared);
-        let mut run = prepared.start(scenario.clone(), seed, Box::new(Off), Some(laws))?;
+        let mut run = prepared.start(scenario.clone(), seed, Box::new(Off), Some(invariants))?;
         let mut stopped = false;
         let violation = run.run(1, &mut |_| {
             stopped = !should_continue();

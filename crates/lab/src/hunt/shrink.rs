@@ -23,7 +23,7 @@ use peerglass_sim::Violation;
 
 use super::simpler::{self, Part};
 use super::{Found, HuntError, Watcher, is_valid, trial};
-use crate::laws::Laws;
+use crate::invariants::Invariants;
 use crate::runner::Prepared;
 use crate::scenario::Scenario;
 
@@ -48,11 +48,11 @@ pub(super) fn shrink(
     prepared: &Arc<dyn Prepared>,
     watcher: &dyn Watcher,
 ) -> Result<Shrunk, HuntError> {
-    let laws = Laws::called(found.violation.law);
+    let invariants = Invariants::called(found.violation.law);
     let mut scenario = found.scenario.clone();
     scenario.lesson.clear();
     let mut shrinker = Shrinker {
-        laws,
+        invariants,
         best: scenario,
         violation: found.violation.clone(),
         prepared: Arc::clone(prepared),
@@ -82,7 +82,7 @@ pub(super) fn shrink(
 
 struct Shrinker<'a> {
     /// The invariant that a candidate must still violate.
-    laws: Laws,
+    invariants: Invariants,
     /// The simplest scenario so far that violates the invariant.
     best: Scenario,
     violation: Violation,
@@ -115,7 +115,7 @@ impl Shrinker<'_> {
         };
         self.runs += 1;
         self.watcher.ran(self.runs as u64);
-        let trial = match trial(&candidate, &self.laws, &prepared, &|| {
+        let trial = match trial(&candidate, &self.invariants, &prepared, &|| {
             !self.watcher.is_over()
         }) {
             Ok(trial) => trial,

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use crate::scenario::{
-    BlockOrder, Fault, FaultSpec, Item, KademliaSpec, LinkTrouble, NetworkSpec, Operation, Pace,
-    PeerRange, PeerTrouble, PhasesSpec, Scenario, Scope, Transport,
+    BlockOrder, Fault, FaultSpec, Item, KademliaSpec, LinkFaultSpec, NetworkSpec, Operation, Pace,
+    PeerFaultSpec, PeerRange, PhasesSpec, Scenario, Scope, Transport,
 };
 use crate::units::{Share, Size, Skew, Span};
 
@@ -259,7 +259,7 @@ fn cut(scenario: &mut Scenario, end: Span) {
         let is_freeze = matches!(
             fault.what,
             Fault::Peers {
-                what: PeerTrouble::Freeze,
+                what: PeerFaultSpec::Freeze,
                 ..
             }
         );
@@ -404,20 +404,22 @@ fn weaker(what: &Fault) -> Vec<Fault> {
     match what {
         Fault::Peers { who, what } => {
             let what = match *what {
-                PeerTrouble::Crash { keep_state: false } => PeerTrouble::Crash { keep_state: true },
-                PeerTrouble::Restart { keep_state: false } => {
-                    PeerTrouble::Restart { keep_state: true }
+                PeerFaultSpec::Crash { keep_state: false } => {
+                    PeerFaultSpec::Crash { keep_state: true }
                 }
-                PeerTrouble::Slow { each } => PeerTrouble::Slow {
+                PeerFaultSpec::Restart { keep_state: false } => {
+                    PeerFaultSpec::Restart { keep_state: true }
+                }
+                PeerFaultSpec::Slow { each } => PeerFaultSpec::Slow {
                     each: Span(each.0 / 2),
                 },
-                PeerTrouble::Clock { skew, drift_ppm } if skew.0 != 0 && drift_ppm != 0.0 => {
-                    PeerTrouble::Clock {
+                PeerFaultSpec::Clock { skew, drift_ppm } if skew.0 != 0 && drift_ppm != 0.0 => {
+                    PeerFaultSpec::Clock {
                         skew,
                         drift_ppm: 0.0,
                     }
                 }
-                PeerTrouble::Clock { skew, drift_ppm } => PeerTrouble::Clock {
+                PeerFaultSpec::Clock { skew, drift_ppm } => PeerFaultSpec::Clock {
                     skew: Skew(skew.0 / 2),
                     drift_ppm: drift_ppm / 2.0,
                 },
@@ -430,10 +432,10 @@ fn weaker(what: &Fault) -> Vec<Fault> {
         }
         Fault::Links { from, to, what } => {
             let what = match *what {
-                LinkTrouble::Delay(extra) => LinkTrouble::Delay(Span(round(extra.0 / 2))),
-                LinkTrouble::Loss(share) => LinkTrouble::Loss(half(share)),
-                LinkTrouble::Duplicate(share) => LinkTrouble::Duplicate(half(share)),
-                LinkTrouble::Corrupt(share) => LinkTrouble::Corrupt(half(share)),
+                LinkFaultSpec::Delay(extra) => LinkFaultSpec::Delay(Span(round(extra.0 / 2))),
+                LinkFaultSpec::Loss(share) => LinkFaultSpec::Loss(half(share)),
+                LinkFaultSpec::Duplicate(share) => LinkFaultSpec::Duplicate(half(share)),
+                LinkFaultSpec::Corrupt(share) => LinkFaultSpec::Corrupt(half(share)),
             };
             vec![Fault::Links {
                 from: from.clone(),

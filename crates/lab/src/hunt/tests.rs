@@ -1,13 +1,13 @@
 use std::sync::atomic::AtomicBool;
 
 use super::*;
-use crate::laws::tests::{LIARS, scenario};
-use crate::scenario::{Fault, Near, PeerTrouble};
+use crate::invariants::tests::{LIARS, scenario};
+use crate::scenario::{Fault, Near, PeerFaultSpec};
 
-fn hunt(more: &str, laws: &str, byzantine: bool) -> Hunt {
+fn hunt(more: &str, invariants: &str, byzantine: bool) -> Hunt {
     Hunt::new(
         scenario(more),
-        laws.parse().unwrap(),
+        invariants.parse().unwrap(),
         Drawing { most: 6, byzantine },
     )
     .unwrap()
@@ -70,7 +70,7 @@ fn a_seed_draws_the_same_sensible_plan_every_time() {
         matches!(
             fault.what,
             Fault::Peers {
-                what: PeerTrouble::Byzantine { .. },
+                what: PeerFaultSpec::Byzantine { .. },
                 ..
             }
         )
@@ -197,7 +197,7 @@ fn an_empty_scenario_gets_no_faults_and_has_no_violation() {
     .unwrap();
     let hunt = Hunt::new(
         empty,
-        Laws::all(),
+        Invariants::all(),
         Drawing {
             most: 5,
             byzantine: true,
@@ -290,7 +290,7 @@ fn a_finding_shrinks_to_a_small_case_that_its_file_shows_again() {
     let again = Scenario::parse(&text, "liars.hunt.toml".as_ref()).unwrap();
     let trial = trial(
         &again,
-        &Laws::all(),
+        &Invariants::all(),
         &again.registry_entry().prepare(&again).unwrap(),
         &|| true,
     )

@@ -14,7 +14,7 @@ use crate::summary::Findings;
 pub trait Live: Send {
     /// Returns the scheduled actions in chronological order. Call it once: it moves the workload's
     /// commands out of the plan.
-    fn deeds(&mut self) -> Vec<(Time, Peer, Deed)>;
+    fn deeds(&mut self) -> Vec<(Time, Peer, Action)>;
 
     /// Starts the scenario's clock. `at` is the current time on the peers' clocks.
     fn begin(&mut self, at: Time);
@@ -34,8 +34,7 @@ pub trait Live: Send {
 
 /// A scheduled action that a driver applies to a real peer.
 #[derive(Debug)]
-#[doc(alias = "action")]
-pub enum Deed {
+pub enum Action {
     /// Starts the peer, from its saved state or from its initial state.
     Up {
         /// True if the peer starts with an empty disk.

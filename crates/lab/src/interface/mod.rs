@@ -12,7 +12,7 @@
 mod controls;
 mod engine;
 mod errors;
-mod laws;
+mod invariants;
 mod live;
 mod protocol;
 mod requests;
@@ -21,10 +21,12 @@ mod search;
 pub use controls::{AnyCodec, Arrival, Controls, InjectError, Interceptor, Packet, Verdict};
 pub use engine::Engine;
 pub use errors::{ContentError, LatencyTableError, PlanError, RunError, TraceError};
-pub(crate) use laws::{GENERAL, known_laws, unknown_law_message};
-pub use laws::{LawName, Laws, ParseLawsError};
-pub use live::{Deed, Live, LiveError};
+pub(crate) use invariants::{GENERAL, known_invariants, unknown_invariant_message};
+pub use invariants::{InvariantName, Invariants, ParseInvariantsError};
+pub use live::{Action, Live, LiveError};
 pub use protocol::{AnyProtocol, Feature, Prepared, Repeater, Runner};
 pub use requests::{Call, Reply, Request, Requested};
 pub(crate) use search::MAX_CHECKED_PEERS;
-pub use search::{DescribedPeer, ExternalLaws, Found, Options, SearchError, Searched, Searcher};
+pub use search::{
+    DescribedPeer, ExternalInvariants, Found, Options, SearchError, Searched, Searcher,
+};

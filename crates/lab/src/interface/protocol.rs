@@ -12,7 +12,7 @@ use peerglass_trace::{Recorder, Totals};
 use super::controls::Controls;
 use super::engine::Engine;
 use super::errors::{ContentError, RunError};
-use super::laws::Laws;
+use super::invariants::Invariants;
 use super::live::{Live, LiveError};
 use super::search::Searcher;
 use crate::outcomes::Outcomes;
@@ -122,7 +122,7 @@ pub trait Prepared: Send + Sync {
         scenario: Scenario,
         seed: u64,
         recorder: Box<dyn Recorder>,
-        laws: Option<&Laws>,
+        invariants: Option<&Invariants>,
     ) -> Result<Box<dyn Runner>, RunError>;
 
     /// Returns the interface for repeating runs in slices, if the protocol supports it.

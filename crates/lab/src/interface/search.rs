@@ -8,7 +8,7 @@ use peerglass_core::describe::Step;
 use thiserror::Error;
 
 use super::errors::PlanError;
-use super::laws::Laws;
+use super::invariants::Invariants;
 use crate::scenario::Scenario;
 use crate::scenario::order::Turn;
 
@@ -20,7 +20,7 @@ pub type Searcher =
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The protocol's invariants that must hold in every state.
-    pub laws: Laws,
+    pub laws: Invariants,
     /// The name of an event. If set, the search looks for the shortest run in which a peer emits
     /// it, instead of checking invariants.
     pub reach: Option<String>,
@@ -97,7 +97,7 @@ pub struct Found {
 }
 
 /// Invariants that are not written in Rust. They read each peer as a `DescribedPeer`.
-pub trait ExternalLaws: Send + Sync + RefUnwindSafe {
+pub trait ExternalInvariants: Send + Sync + RefUnwindSafe {
     /// Describes the violation in a state, if there is one.
     fn judge(&self, peers: &[DescribedPeer]) -> Option<String>;
 }

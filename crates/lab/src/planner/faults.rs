@@ -12,7 +12,7 @@ use super::intervals::FaultInterval;
 use super::outages::{Outage, Restart};
 use super::strike::{PeerStrike, Strike};
 use crate::interface::PlanError;
-use crate::scenario::{Fault, FaultSpec, PeerTrouble, Scope, fixed_members};
+use crate::scenario::{Fault, FaultSpec, PeerFaultSpec, Scope, fixed_members};
 use crate::units::Span;
 
 impl Planner<'_> {
@@ -22,7 +22,7 @@ impl Planner<'_> {
         for (number, fault) in faults.iter().enumerate() {
             match &fault.what {
                 Fault::Peers {
-                    what: PeerTrouble::Restart { .. },
+                    what: PeerFaultSpec::Restart { .. },
                     ..
                 }
                 | Fault::Swarm { .. } => {}
@@ -53,9 +53,9 @@ impl Planner<'_> {
         Ok(())
     }
 
-    fn plan_peers(&mut self, number: usize, fault: &FaultSpec, who: &Scope, what: PeerTrouble) {
+    fn plan_peers(&mut self, number: usize, fault: &FaultSpec, who: &Scope, what: PeerFaultSpec) {
         // Only peers that have joined can crash or freeze, so sample among those.
-        let must_have_joined = matches!(what, PeerTrouble::Crash { .. } | PeerTrouble::Freeze);
+        let must_have_joined = matches!(what, PeerFaultSpec::Crash { .. } | PeerFaultSpec::Freeze);
         let eligible = |members: Members| {
             if must_have_joined {
                 self.joined_by(&members, fault.at)
@@ -82,15 +82,15 @@ impl Planner<'_> {
         }
     }
 
-    fn plan_one(&mut self, peer: Peer, from: Time, until: Time, what: PeerTrouble) {
+    fn plan_one(&mut self, peer: Peer, from: Time, until: Time, what: PeerFaultSpec) {
         match what {
-            PeerTrouble::Crash { keep_state } => self.outages.downtimes.push(Outage {
+            PeerFaultSpec::Crash { keep_state } => self.outages.downtimes.push(Outage {
                 peer,
                 from,
                 until,
                 fresh: !keep_state,
             }),
-            PeerTrouble::Freeze => self.fault_events.push((
+            PeerFaultSpec::Freeze => self.fault_events.push((
                 from,
                 Strike::Peer {
                     peer,
@@ -112,7 +112,7 @@ impl Planner<'_> {
         let mut restarts: Vec<(Span, usize, &FaultSpec)> = Vec::new();
         for (number, fault) in faults.iter().enumerate() {
             if let Fault::Peers {
-                what: PeerTrouble::Restart { .. },
+                what: PeerFaultSpec::Restart { .. },
                 ..
             } = &fault.what
             {
@@ -128,7 +128,7 @@ impl Planner<'_> {
         for (moment, number, fault) in restarts {
             let Fault::Peers {
                 who,
-                what: PeerTrouble::Restart { keep_state },
+                what: PeerFaultSpec::Restart { keep_state },
             } = &fault.what
             else {
                 continue;

@@ -8,7 +8,7 @@
 use peerglass_core::{Peer, Time};
 
 use super::strike::{PeerStrike, Strike, Throttle};
-use crate::scenario::PeerTrouble;
+use crate::scenario::PeerFaultSpec;
 
 /// A fault of one peer, with its interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -17,7 +17,7 @@ pub(super) struct FaultInterval {
     pub(super) from: Time,
     /// The end of the fault, or `Time::MAX` if it is permanent.
     pub(super) until: Time,
-    pub(super) what: PeerTrouble,
+    pub(super) what: PeerFaultSpec,
 }
 
 /// Appends the fault events of all intervals up to `end` to `out`.
@@ -38,7 +38,7 @@ pub(super) fn fault_events(
         moments.dedup();
         let mut before = None;
         for at in moments {
-            let now = if let PeerTrouble::Clock { .. } = same_kind[0].what {
+            let now = if let PeerFaultSpec::Clock { .. } = same_kind[0].what {
                 clock(same_kind, at)
             } else {
                 effective(same_kind, at)
@@ -58,14 +58,14 @@ pub(super) fn fault_events(
 }
 
 /// Returns the category within which overlapping faults are resolved.
-fn kind(what: &PeerTrouble) -> u8 {
+fn kind(what: &PeerFaultSpec) -> u8 {
     match what {
-        PeerTrouble::Crash { .. } | PeerTrouble::Restart { .. } | PeerTrouble::Freeze => 0,
-        PeerTrouble::Slow { .. } => 1,
-        PeerTrouble::Clock { .. } => 2,
-        PeerTrouble::Throttle { .. } => 3,
-        PeerTrouble::Disk { .. } => 4,
-        PeerTrouble::Byzantine { .. } => 5,
+        PeerFaultSpec::Crash { .. } | PeerFaultSpec::Restart { .. } | PeerFaultSpec::Freeze => 0,
+        PeerFaultSpec::Slow { .. } => 1,
+        PeerFaultSpec::Clock { .. } => 2,
+        PeerFaultSpec::Throttle { .. } => 3,
+        PeerFaultSpec::Disk { .. } => 4,
+        PeerFaultSpec::Byzantine { .. } => 5,
     }
 }
 
@@ -76,15 +76,15 @@ fn effective(intervals: &[FaultInterval], at: Time) -> PeerStrike {
         .rev()
         .find(|interval| interval.from <= at && at < interval.until);
     match (intervals[0].what, active.map(|interval| interval.what)) {
-        (_, Some(PeerTrouble::Slow { each })) => PeerStrike::Slow(each.0),
-        (_, Some(PeerTrouble::Throttle { up, down })) => {
+        (_, Some(PeerFaultSpec::Slow { each })) => PeerStrike::Slow(each.0),
+        (_, Some(PeerFaultSpec::Throttle { up, down })) => {
             PeerStrike::Access(Some(Box::new(Throttle { up, down })))
         }
-        (_, Some(PeerTrouble::Disk { state })) => PeerStrike::Disk(Some(state)),
-        (_, Some(PeerTrouble::Byzantine { behaviour })) => PeerStrike::Bend(Some(behaviour)),
-        (PeerTrouble::Slow { .. }, _) => PeerStrike::Slow(std::time::Duration::ZERO),
-        (PeerTrouble::Throttle { .. }, _) => PeerStrike::Access(None),
-        (PeerTrouble::Disk { .. }, _) => PeerStrike::Disk(None),
+        (_, Some(PeerFaultSpec::Disk { state })) => PeerStrike::Disk(Some(state)),
+        (_, Some(PeerFaultSpec::Byzantine { behaviour })) => PeerStrike::Bend(Some(behaviour)),
+        (PeerFaultSpec::Slow { .. }, _) => PeerStrike::Slow(std::time::Duration::ZERO),
+        (PeerFaultSpec::Throttle { .. }, _) => PeerStrike::Access(None),
+        (PeerFaultSpec::Disk { .. }, _) => PeerStrike::Disk(None),
         _ => PeerStrike::Bend(None),
     }
 }
@@ -94,7 +94,7 @@ fn clock(intervals: &[FaultInterval], at: Time) -> PeerStrike {
     let mut jump = 0i64;
     let mut drifts = 0.0;
     for interval in intervals {
-        let PeerTrouble::Clock { skew, drift_ppm } = interval.what else {
+        let PeerFaultSpec::Clock { skew, drift_ppm } = interval.what else {
             continue;
         };
         if interval.from == at {
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
     use crate::units::{Skew, Span};
 
-    fn interval(from: u64, until: u64, what: PeerTrouble) -> FaultInterval {
+    fn interval(from: u64, until: u64, what: PeerFaultSpec) -> FaultInterval {
         FaultInterval {
             peer: Peer(1),
             from: Time::from_secs(from),
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn the_fault_that_began_last_is_in_force_and_then_the_one_before_it_again() {
-        let slow = |millis| PeerTrouble::Slow {
+        let slow = |millis| PeerFaultSpec::Slow {
             each: Span(Duration::from_millis(millis)),
         };
         let expected = [(10, 1), (20, 5), (25, 1), (30, 0)]
@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_is_set_right_again_has_lost_exactly_what_it_gained() {
-        let what = PeerTrouble::Clock {
+        let what = PeerFaultSpec::Clock {
             skew: Skew(2_000_000_000),
             drift_ppm: 100.0,
         };
@@ -189,10 +189,10 @@ mod tests {
 
     #[test]
     fn faults_of_different_kinds_do_not_disturb_each_other() {
-        let full = PeerTrouble::Disk {
+        let full = PeerFaultSpec::Disk {
             state: crate::scenario::DiskState::Full,
         };
-        let slow = PeerTrouble::Slow {
+        let slow = PeerFaultSpec::Slow {
             each: Span(Duration::from_millis(1)),
         };
         assert_eq!(

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::{Protocol, Time};
-use peerglass_sim::laws::{Conservation, NoPanic, Silence};
-use peerglass_sim::{Law, Violation, Watch};
+use peerglass_sim::invariants::{Conservation, NoPanic, Silence};
+use peerglass_sim::{Invariant, Violation, Watch};
 use peerglass_trace::Recorder;
 
 use crate::adapter::Adapter;
-use crate::interface::{Laws, RunError};
+use crate::interface::{Invariants, RunError};
 use crate::run::Run;
-use crate::scenario::{Fault, LinkTrouble, Scenario};
+use crate::scenario::{Fault, LinkFaultSpec, Scenario};
 
 /// The number of periodic state checks in a run, besides the one at its end.
 const CHECKS: u32 = 20;
@@ -26,7 +26,7 @@ impl<R: Recorder, S: Adapter> Run<Watch<S::Protocol, S::Host, R>, S> {
         scenario: Scenario,
         seed: u64,
         recorder: R,
-        laws: &Laws,
+        invariants: &Invariants,
     ) -> Result<Self, RunError> {
         let watch = Watch::new(recorder).every(match scenario.is_open_ended() {
             true => OPEN_ENDED_INTERVAL,
@@ -35,17 +35,17 @@ impl<R: Recorder, S: Adapter> Run<Watch<S::Protocol, S::Host, R>, S> {
         let mut run = Run::of(adapter, scenario, seed, watch)?;
         let own = run
             .adapter()
-            .laws(laws, &run.plan().joins, run.operations());
-        general_laws(laws, run.scenario())
+            .laws(invariants, &run.plan().joins, run.operations());
+        general_invariants(invariants, run.scenario())
             .into_iter()
             .chain(own)
-            .for_each(|law| run.under(law));
+            .for_each(|invariant| run.under(invariant));
         Ok(run)
     }
 
     /// Adds an invariant to check. Call this before the run begins.
-    pub fn under(&mut self, law: Box<dyn Law<S::Protocol, S::Host>>) {
-        self.simulation_mut().recorder_mut().add(law);
+    pub fn under(&mut self, invariant: Box<dyn Invariant<S::Protocol, S::Host>>) {
+        self.simulation_mut().recorder_mut().add(invariant);
     }
 
     /// Runs to the end of the scenario, and returns the violation, if any. Stops early if an
@@ -76,21 +76,25 @@ impl<R: Recorder, S: Adapter> Run<Watch<S::Protocol, S::Host, R>, S> {
 }
 
 /// Returns the selected invariants that hold for every protocol.
-fn general_laws<P: Protocol, H>(wanted: &Laws, scenario: &Scenario) -> Vec<Box<dyn Law<P, H>>> {
+fn general_invariants<P: Protocol, H>(
+    wanted: &Invariants,
+    scenario: &Scenario,
+) -> Vec<Box<dyn Invariant<P, H>>> {
     let conservation = if corrupts_messages(scenario) {
         Conservation::tolerant()
     } else {
         Conservation::default()
     };
-    type Named<P, H> = (&'static str, Box<dyn Law<P, H>>);
-    let laws: [Named<P, H>; 3] = [
+    type Named<P, H> = (&'static str, Box<dyn Invariant<P, H>>);
+    let invariants: [Named<P, H>; 3] = [
         ("conservation", Box::new(conservation)),
         ("silence", Box::new(Silence::default())),
         ("panic", Box::new(NoPanic)),
     ];
-    laws.into_iter()
+    invariants
+        .into_iter()
         .filter(|(name, _)| wanted.wants(name))
-        .map(|(_, law)| law)
+        .map(|(_, invariant)| invariant)
         .collect()
 }
 
@@ -100,7 +104,7 @@ fn corrupts_messages(scenario: &Scenario) -> bool {
         matches!(
             fault,
             Fault::Links {
-                what: LinkTrouble::Corrupt(_),
+                what: LinkFaultSpec::Corrupt(_),
                 ..
             }
         )

@@ -1,8 +1,7 @@
 //! The [`Controls`] of a [`Run`]. This is compiled for every protocol, so it only forwards.
 //!
 //! The simulator's `…_watched` methods also check invariants. `carry_out_watched` executes the
-//! joins, faults and commands that are due at this instant. A *tap* intercepts every message, and
-//! `Meddling` is the action that it takes.
+//! joins, faults and commands that are due at this instant. A *tap* intercepts every message.
 
 use std::any::Any;
 use std::sync::Arc;
@@ -10,7 +9,7 @@ use std::sync::Arc;
 use peerglass_core::codec::PacketView;
 use peerglass_core::{Describe, Peer, Time};
 use peerglass_sim::queue::Stamp;
-use peerglass_sim::{Detailed, Frames, Intervention, Meddling, Sieve, Violation};
+use peerglass_sim::{Detailed, Frames, Interception, Intervention, Sieve, Violation};
 use peerglass_trace::internal::OperationTimes;
 use peerglass_trace::journal::Focus;
 
@@ -172,9 +171,9 @@ impl<S: Adapter> Controls for Run<WatchOf<S>, S> {
             let packet = packet(view.from, view.to, view.message, view.bytes);
             match interceptor(&packet, view.time) {
                 Verdict::Pass => Vec::new(),
-                Verdict::Fault(fault) => vec![Meddling::Fault(fault)],
+                Verdict::Fault(fault) => vec![Interception::Fault(fault)],
                 Verdict::Replace(message) => match message.downcast() {
-                    Ok(message) => vec![Meddling::Replace(*message)],
+                    Ok(message) => vec![Interception::Replace(*message)],
                     Err(_) => unreachable!("a replacement is a message of the run's protocol"),
                 },
             }

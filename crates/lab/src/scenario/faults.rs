@@ -52,7 +52,7 @@ pub enum Fault {
         /// The affected peers.
         who: Scope,
         /// The kind of peer fault.
-        what: PeerTrouble,
+        what: PeerFaultSpec,
     },
     /// A fault of the links from one set of peers to another.
     Links {
@@ -61,7 +61,7 @@ pub enum Fault {
         /// The receivers whose packets are affected.
         to: Scope,
         /// The kind of link fault.
-        what: LinkTrouble,
+        what: LinkFaultSpec,
     },
     /// A network partition.
     Partition {
@@ -90,7 +90,7 @@ pub enum Fault {
 
 /// A fault of a single peer.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum PeerTrouble {
+pub enum PeerFaultSpec {
     /// The peer crashes without notifying others.
     Crash {
         /// Whether the peer keeps its state when it restarts at the end of the fault.
@@ -136,7 +136,7 @@ pub enum PeerTrouble {
 
 /// A fault that affects the packets on a link.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum LinkTrouble {
+pub enum LinkFaultSpec {
     /// Each packet is delayed by this additional time.
     Delay(Span),
     /// This fraction of packets is lost, in addition to the network's own loss.
@@ -147,13 +147,13 @@ pub enum LinkTrouble {
     Corrupt(Share),
 }
 
-impl From<LinkTrouble> for LinkFault {
-    fn from(trouble: LinkTrouble) -> Self {
-        match trouble {
-            LinkTrouble::Delay(extra) => LinkFault::Delay(extra.0),
-            LinkTrouble::Loss(share) => LinkFault::Loss(share.0),
-            LinkTrouble::Duplicate(share) => LinkFault::Duplicate(share.0),
-            LinkTrouble::Corrupt(share) => LinkFault::Corrupt(share.0),
+impl From<LinkFaultSpec> for LinkFault {
+    fn from(fault: LinkFaultSpec) -> Self {
+        match fault {
+            LinkFaultSpec::Delay(extra) => LinkFault::Delay(extra.0),
+            LinkFaultSpec::Loss(share) => LinkFault::Loss(share.0),
+            LinkFaultSpec::Duplicate(share) => LinkFault::Duplicate(share.0),
+            LinkFaultSpec::Corrupt(share) => LinkFault::Corrupt(share.0),
         }
     }
 }
@@ -213,7 +213,7 @@ impl From<&CrashSpec> for FaultSpec {
         let who = Scope::Fraction(crash.fraction, ALL.to_owned());
         let what = Fault::Peers {
             who,
-            what: PeerTrouble::Crash { keep_state: true },
+            what: PeerFaultSpec::Crash { keep_state: true },
         };
         Self {
             at: crash.at,

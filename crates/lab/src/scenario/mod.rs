@@ -81,7 +81,8 @@ pub use churn::{ChurnSpec, DistributionSpec, DiurnalSpec, Preset, Start};
 pub use error::{Origin, ScenarioError};
 pub(crate) use error::{Table, position};
 pub use faults::{
-    Behaviour, CrashSpec, DiskState, Fault, FaultSpec, Kind, Lie, LinkTrouble, Near, PeerTrouble,
+    Behaviour, CrashSpec, DiskState, Fault, FaultSpec, Kind, Lie, LinkFaultSpec, Near,
+    PeerFaultSpec,
 };
 pub(crate) use files::LOOKUP_PEER;
 pub use files::{
@@ -103,6 +104,9 @@ pub(crate) use resume::take_resume;
 pub(crate) use transport::take_transport;
 pub(crate) use workload::{ASK, OtherWorkload, is_file_workload};
 pub use workload::{Pace, WorkloadSpec};
+
+// Released names.
+pub use faults::{LinkFaultSpec as LinkTrouble, PeerFaultSpec as PeerTrouble};
 
 /// The maximum number of peers in a scenario. Handles have 32 bits, and memory is finite.
 pub const MAX_PEERS: u32 = 10_000_000;

@@ -15,7 +15,7 @@ use serde::de::IntoDeserializer;
 use serde::{Deserialize, Serialize};
 use toml::de::DeTable;
 
-use super::{Fault, ParseError, PeerTrouble, Scenario, ScenarioError, Table};
+use super::{Fault, ParseError, PeerFaultSpec, Scenario, ScenarioError, Table};
 
 pub(crate) const MODEL: &str = "model";
 
@@ -52,11 +52,11 @@ impl Scenario {
         }
         let restarts = self.faults().filter_map(|(table, fault)| match fault.what {
             Fault::Peers {
-                what: PeerTrouble::Crash { .. },
+                what: PeerFaultSpec::Crash { .. },
                 ..
             } => fault.lasting.map(|_| (table, "for", "`for`")),
             Fault::Peers {
-                what: PeerTrouble::Restart { .. },
+                what: PeerFaultSpec::Restart { .. },
                 ..
             } => Some((table, "kind", "this fault")),
             _ => None,

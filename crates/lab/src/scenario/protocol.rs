@@ -24,7 +24,7 @@ use super::order::Turn;
 use super::short_forms::add_units;
 use super::workload::{OtherWorkload, is_file_workload};
 use super::{Scenario, WorkloadSpec};
-use crate::interface::{AnyProtocol, ExternalLaws};
+use crate::interface::{AnyProtocol, ExternalInvariants};
 
 /// The key that names the protocol.
 const KEY: &str = "protocol";
@@ -38,7 +38,7 @@ pub struct ProtocolSpec {
     pub(crate) order: Vec<Turn>,
     /// Further invariants for the model checker. They are set by the caller, and are not part of
     /// the scenario file.
-    pub(crate) external_laws: Option<Arc<dyn ExternalLaws>>,
+    pub(crate) external_invariants: Option<Arc<dyn ExternalInvariants>>,
 }
 
 impl ProtocolSpec {
@@ -50,7 +50,7 @@ impl ProtocolSpec {
             protocol,
             parameters,
             order: Vec::new(),
-            external_laws: None,
+            external_invariants: None,
         }
     }
 

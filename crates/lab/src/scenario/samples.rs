@@ -337,39 +337,39 @@ fn behaviour(rng: &mut Rng) -> Behaviour {
     }
 }
 
-fn peer_fault(rng: &mut Rng) -> PeerTrouble {
+fn peer_fault(rng: &mut Rng) -> PeerFaultSpec {
     match rng.below(8) {
-        0 => PeerTrouble::Crash {
+        0 => PeerFaultSpec::Crash {
             keep_state: rng.chance(0.5),
         },
-        1 => PeerTrouble::Restart {
+        1 => PeerFaultSpec::Restart {
             keep_state: rng.chance(0.5),
         },
-        2 => PeerTrouble::Freeze,
-        3 => PeerTrouble::Slow { each: length(rng) },
-        4 => PeerTrouble::Clock {
+        2 => PeerFaultSpec::Freeze,
+        3 => PeerFaultSpec::Slow { each: length(rng) },
+        4 => PeerFaultSpec::Clock {
             skew: Skew(rng.below(1 << 40) as i64 - (1 << 39)),
             drift_ppm: rng.unit() * 1e3,
         },
-        5 => PeerTrouble::Throttle {
+        5 => PeerFaultSpec::Throttle {
             up: Some(Rate(1.0 + rng.unit())),
             down: some(rng, |_| Rate(1e6)),
         },
-        6 => PeerTrouble::Disk {
+        6 => PeerFaultSpec::Disk {
             state: DiskState::Broken,
         },
-        _ => PeerTrouble::Byzantine {
+        _ => PeerFaultSpec::Byzantine {
             behaviour: behaviour(rng),
         },
     }
 }
 
-fn link_fault(rng: &mut Rng) -> LinkTrouble {
+fn link_fault(rng: &mut Rng) -> LinkFaultSpec {
     match rng.below(4) {
-        0 => LinkTrouble::Delay(length(rng)),
-        1 => LinkTrouble::Loss(share(rng)),
-        2 => LinkTrouble::Duplicate(share(rng)),
-        _ => LinkTrouble::Corrupt(share(rng)),
+        0 => LinkFaultSpec::Delay(length(rng)),
+        1 => LinkFaultSpec::Loss(share(rng)),
+        2 => LinkFaultSpec::Duplicate(share(rng)),
+        _ => LinkFaultSpec::Corrupt(share(rng)),
     }
 }
 
@@ -414,11 +414,11 @@ fn fault(rng: &mut Rng, names: &[String], contents: &[ContentSpec]) -> FaultSpec
     };
     match &what {
         Fault::Peers {
-            what: PeerTrouble::Freeze,
+            what: PeerFaultSpec::Freeze,
             ..
         } => lasting = Some(length(rng)),
         Fault::Peers {
-            what: PeerTrouble::Restart { .. },
+            what: PeerFaultSpec::Restart { .. },
             ..
         } => lasting = None,
         Fault::Links { .. } | Fault::Partition { .. } => within = Span::default(),

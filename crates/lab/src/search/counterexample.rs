@@ -7,7 +7,7 @@ use peerglass_check::native::dice;
 use peerglass_check::path::{Detail, What};
 use peerglass_check::script::Act;
 use peerglass_check::search::Exploration;
-use peerglass_check::{Event, Moment, Surprise};
+use peerglass_check::{Event, InjectedFault, Moment};
 use peerglass_core::Peer;
 
 use super::checked::{Checked, one_line};
@@ -96,13 +96,13 @@ pub(super) fn to_order<Y: Checked>(
                     true => link.iter().rposition(|other| *other == message),
                     false => link.iter().position(|other| *other == message),
                 };
-                if let Some(nth) = nth.filter(|_| moment.surprise != Some(Surprise::Copied)) {
+                if let Some(nth) = nth.filter(|_| moment.surprise != Some(InjectedFault::Copied)) {
                     link.remove(nth);
                 }
                 let event = Event::Message { from: *by, message };
                 match moment.surprise {
-                    Some(Surprise::Lost) => (Happens::Loss, None),
-                    Some(Surprise::Copied) => (Happens::Copy, Some(event)),
+                    Some(InjectedFault::Lost) => (Happens::Loss, None),
+                    Some(InjectedFault::Copied) => (Happens::Copy, Some(event)),
                     _ => (Happens::Message, Some(event)),
                 }
             }
@@ -166,9 +166,9 @@ fn describe<Y: Checked>(
                 _ if detail.is_partitioned => {
                     format!("{message} from {from} to {me} {PARTITIONED} {links}")
                 }
-                Some(Surprise::Lost) => format!("{message} from {from} to {me} is lost"),
+                Some(InjectedFault::Lost) => format!("{message} from {from} to {me} is lost"),
                 _ if !is_up => format!("{message} from {from} is lost: {me} is down"),
-                Some(Surprise::Copied) => {
+                Some(InjectedFault::Copied) => {
                     format!("{me} gets {message} from {from}; a copy remains")
                 }
                 _ => format!("{me} gets {message} from {from}"),

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_check::native::{Input, Life, Place};
-use peerglass_core::{Acquaintances, Describe, Effect, Peer, Protocol, Time};
-use peerglass_sim::laws::Shown;
+use peerglass_core::{Describe, Effect, Peer, PeerKeys, Protocol, Time};
+use peerglass_sim::invariants::Shown;
 use peerglass_sim::{Frames, record_state, said};
 use peerglass_trace::{Cause, DropCause, Journal, Recorder, Totals, What};
 
@@ -444,7 +444,7 @@ impl<S: Subject> OrderExecutor<S> {
             &mut node.fields,
             Time::ZERO + node.clock,
             // The keys that the model checker gives to handlers.
-            Acquaintances::derived(0),
+            PeerKeys::derived(0),
             &|show| {
                 show.set_peers(peers);
                 node.life.protocol.show(&self.config, show);
@@ -498,9 +498,9 @@ impl<S: Subject> OrderExecutor<S> {
     /// apply once all peers have started.
     pub(super) fn check_external(&self) -> Option<String> {
         let have_started = self.nodes.iter().all(|node| node.was_up);
-        let laws = super::external_laws(&self.scenario).filter(|_| have_started)?;
+        let invariants = super::external_invariants(&self.scenario).filter(|_| have_started)?;
         let peers = external::describe(&self.config, &self.shown(), Heard::events);
-        laws.judge(&peers)
+        invariants.judge(&peers)
     }
 
     /// Returns the first peer whose handler panicked, with the panic message.

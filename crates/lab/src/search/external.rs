@@ -1,13 +1,13 @@
-//! [`ExternalLaws`]: invariants that are not written in Rust, in a model check and its replay.
+//! [`ExternalInvariants`]: invariants that are not written in Rust, in a model check and its replay.
 //!
 //! They cannot read a protocol's own types, so they get what a simulation records: the fields that
 //! each peer shows, and its events.
 
 use peerglass_core::describe::Step;
-use peerglass_core::{Acquaintances, Describe, Protocol, Show, Time};
-use peerglass_sim::laws::Shown;
+use peerglass_core::{Describe, PeerKeys, Protocol, Show, Time};
+use peerglass_sim::invariants::Shown;
 
-pub use crate::interface::{DescribedPeer, ExternalLaws};
+pub use crate::interface::{DescribedPeer, ExternalInvariants};
 
 /// The name under which violations of external invariants are reported.
 pub(super) const NAME: &str = "external";
@@ -26,7 +26,7 @@ pub(super) fn describe<P: Protocol, H>(
             Time::ZERO,
             peer.peer,
             // The keys that the model checker gives to handlers.
-            Acquaintances::derived(0),
+            PeerKeys::derived(0),
             |show: &mut Show<'_>| {
                 show.set_peers(peers.len());
                 peer.protocol.show(config, show);

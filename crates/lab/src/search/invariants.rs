@@ -1,9 +1,9 @@
-//! [`Invariants`]: the invariants that a model check evaluates in every state.
+//! [`Selected`]: the invariants that a model check evaluates in every state.
 
 use peerglass_core::{Peer, Time};
-use peerglass_sim::laws::{Breach, Shown};
+use peerglass_sim::invariants::{Breach, Shown};
 
-use super::external::{self, ExternalLaws};
+use super::external::{self, ExternalInvariants};
 use crate::subject::{Config, Event, Heard, Subject};
 
 /// The name of a violated invariant, and a description of the violation.
@@ -13,13 +13,13 @@ pub(super) type Violated = (&'static str, String);
 type PeerView<'a, S> = (&'a <S as Subject>::Protocol, bool, Vec<Event<S>>);
 
 /// The selected invariants of a protocol, and those that are not written in Rust.
-pub(super) struct Invariants<'a> {
+pub(super) struct Selected<'a> {
     /// The names of the protocol's selected invariants.
     pub(super) own: Vec<&'static str>,
-    pub(super) external: Option<&'a dyn ExternalLaws>,
+    pub(super) external: Option<&'a dyn ExternalInvariants>,
 }
 
-impl Invariants<'_> {
+impl Selected<'_> {
     pub(super) fn is_empty(&self) -> bool {
         self.own.is_empty() && self.external.is_none()
     }
@@ -47,8 +47,8 @@ impl Invariants<'_> {
             Some((*name, describe(name, breach)))
         });
         own.or_else(|| {
-            let laws = self.external?;
-            let says = laws.judge(&external::describe(config, &shown, Heard::events))?;
+            let invariants = self.external?;
+            let says = invariants.judge(&external::describe(config, &shown, Heard::events))?;
             Some((external::NAME, says))
         })
     }

@@ -26,12 +26,11 @@
 //! | `Input::Return` | a restart after a crash |
 //! | `survivor` | the part of a state that survives a crash |
 //! | `Told`, `told` | the events that a peer has emitted to its application |
-//! | `Surprise` | an injected fault |
 //! | `Gap` | a reason why runs within the limits were skipped |
 //! | `ReadsClock` | the error that restarts a search with the clock as part of the state |
 //! | `Moment` | one event of a run that the checker found, with the peer's reaction |
 //! | `Turn`, `Happens` | one event of an `[[order]]`, and its kind |
-//! | `ExternalLaws` | invariants that are not written in Rust |
+//! | `ExternalInvariants` | invariants that are not written in Rust |
 
 mod checked;
 pub(crate) mod counterexample;
@@ -62,9 +61,9 @@ use crate::subject_adapter::SubjectAdapter;
 use checked::{Checked, one_line};
 use counterexample::{LOST_IN_CRASH, PARTITIONED, Replayer, to_order};
 use executor::{OrderExecutor, commands_of};
-use external::ExternalLaws;
+use external::ExternalInvariants;
 use history::{Histories, Output};
-use invariants::{Invariants, Violated};
+use invariants::{Selected, Violated};
 use rebuild::Rebuilder;
 
 pub use crate::interface::{Found, Options, SearchError, Searched, Searcher};
@@ -74,8 +73,8 @@ pub(crate) use replay::Replay;
 
 impl Options {
     /// A search either checks invariants or looks for the event named by `reach`, never both.
-    fn wants(&self, law: &str) -> bool {
-        self.reach.is_none() && self.laws.wants(law)
+    fn wants(&self, invariant: &str) -> bool {
+        self.reach.is_none() && self.laws.wants(invariant)
     }
 }
 
@@ -235,7 +234,7 @@ fn search_histories(
 }
 
 /// Evaluates invariants in a state of the system `Y`.
-type Evaluator<'a, Y> = &'a dyn Fn(&Y, &Invariants<'_>, &[View<'_, Y>]) -> Option<Violated>;
+type Evaluator<'a, Y> = &'a dyn Fn(&Y, &Selected<'_>, &[View<'_, Y>]) -> Option<Violated>;
 
 fn search<Y: Checked>(
     scenario: &Scenario,
@@ -247,16 +246,16 @@ fn search<Y: Checked>(
 ) -> Result<Searched, SearchError> {
     let (invariants, skipped) = select(scenario, options)?;
     // The random runs can find several violations, of which any may be the one reported.
-    let mut laws = BTreeMap::new();
+    let mut names = BTreeMap::new();
     let mut search = |system: &Y| {
         let mut check_state = |views: &[View<'_, Y>]| {
             let found = panic_or_goal(options, views).or_else(|| {
                 let invariants = Some(&invariants).filter(|all| !all.is_empty())?;
-                let (law, says) = evaluate(system, invariants, views)?;
-                Some((Some(law), says))
+                let (invariant, says) = evaluate(system, invariants, views)?;
+                Some((Some(invariant), says))
             });
-            Ok(found.map(|(law, says)| {
-                laws.insert(says.clone(), law);
+            Ok(found.map(|(invariant, says)| {
+                names.insert(says.clone(), invariant);
                 says
             }))
         };
@@ -282,7 +281,7 @@ fn search<Y: Checked>(
     };
     let report = &explored.report;
     let found = report.broken.as_ref().map(|run| Found {
-        law: laws.remove(&run.says).flatten(),
+        law: names.remove(&run.says).flatten(),
         says: run.says.clone(),
         surprises: run.surprises,
         order: to_order(&system, &run.path, &explored, replay),
@@ -307,7 +306,7 @@ fn search<Y: Checked>(
 fn select<'a>(
     scenario: &'a Scenario,
     options: &Options,
-) -> Result<(Invariants<'a>, Vec<&'static str>), SearchError> {
+) -> Result<(Selected<'a>, Vec<&'static str>), SearchError> {
     let protocol = scenario.registry_entry();
     let known = [protocol.state_laws(), &["panic"]].concat();
     if let Some(name) = options.laws.named().find(|name| !known.contains(name)) {
@@ -319,13 +318,13 @@ fn select<'a>(
     }
     let wanted = protocol.laws().iter().filter(|name| options.wants(name));
     let (own, skipped) = wanted.partition(|name| known.contains(name));
-    let external = external_laws(scenario);
-    Ok((Invariants { own, external }, skipped))
+    let external = external_invariants(scenario);
+    Ok((Selected { own, external }, skipped))
 }
 
 /// Returns the external invariants of `scenario`, if it has any.
-fn external_laws(scenario: &Scenario) -> Option<&dyn ExternalLaws> {
-    scenario.protocol.as_ref()?.external_laws.as_deref()
+fn external_invariants(scenario: &Scenario) -> Option<&dyn ExternalInvariants> {
+    scenario.protocol.as_ref()?.external_invariants.as_deref()
 }
 
 /// Describes a handler's panic, or the event that `options.reach` looks for, if a peer has either.

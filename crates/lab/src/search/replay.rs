@@ -4,14 +4,14 @@ use std::io;
 use std::sync::Arc;
 
 use peerglass_core::Time;
-use peerglass_sim::laws::{Law, NoPanic};
+use peerglass_sim::invariants::{Invariant, NoPanic};
 use peerglass_sim::{Panic, Stats, Violation};
 use peerglass_trace::{Off, Recorder, Totals};
 
 use super::executor::OrderExecutor;
 use super::external;
 use crate::adapter::Adapter;
-use crate::interface::Laws;
+use crate::interface::Invariants;
 use crate::run::RunError;
 use crate::runner::Runner;
 use crate::scenario::Scenario;
@@ -29,7 +29,7 @@ pub(crate) struct Replay<S: Subject> {
         clippy::type_complexity,
         reason = "a name would only hide the one signature there is"
     )]
-    laws: Vec<Box<dyn Law<S::Protocol, Heard<S::Protocol>>>>,
+    invariants: Vec<Box<dyn Invariant<S::Protocol, Heard<S::Protocol>>>>,
     ignores_panics: bool,
 }
 
@@ -41,7 +41,7 @@ impl<S: Subject> Replay<S> {
         scenario: Scenario,
         seed: u64,
         recorder: Box<dyn Recorder>,
-        laws: Option<&Laws>,
+        invariants: Option<&Invariants>,
     ) -> Result<Self, RunError> {
         let turns = scenario.order().to_vec();
         let mut dry_run =
@@ -52,10 +52,11 @@ impl<S: Subject> Replay<S> {
                 .map_err(|why| RunError::Order { number, why })?;
         }
         let wanted = SubjectAdapter::<S>::law_names().iter().copied();
-        let wanted = wanted.filter(|name| laws.is_some_and(|laws| laws.wants(name)));
+        let wanted =
+            wanted.filter(|name| invariants.is_some_and(|invariants| invariants.wants(name)));
         Ok(Self {
-            laws: wanted.filter_map(|name| adapter.0.law(name)).collect(),
-            ignores_panics: !laws.is_some_and(|laws| laws.wants("panic")),
+            invariants: wanted.filter_map(|name| adapter.0.law(name)).collect(),
+            ignores_panics: !invariants.is_some_and(|invariants| invariants.wants("panic")),
             executor: OrderExecutor::new(Arc::clone(adapter), scenario, seed, recorder)?,
             turns: turns.into_iter(),
             seed,
@@ -64,8 +65,8 @@ impl<S: Subject> Replay<S> {
 
     /// Checks the invariants in the current state, and returns the first violation.
     fn check_invariants(&mut self) -> Option<Violation> {
-        let violation = |law, says, peer, expected, found| Violation {
-            law,
+        let violation = |invariant, says, peer, expected, found| Violation {
+            law: invariant,
             says,
             seed: self.seed,
             time: self.executor.now(),
@@ -76,24 +77,24 @@ impl<S: Subject> Replay<S> {
             found,
         };
         if let Some((peer, why)) = self.executor.panicked().filter(|_| !self.ignores_panics) {
-            let law: &dyn Law<S::Protocol, Heard<S::Protocol>> = &NoPanic;
+            let invariant: &dyn Invariant<S::Protocol, Heard<S::Protocol>> = &NoPanic;
             let expected = "a handler that returns".to_owned();
             return Some(violation(
-                law.name(),
-                law.says(),
+                invariant.name(),
+                invariant.says(),
                 Some(peer),
                 expected,
                 why.to_owned(),
             ));
         }
         let shown = self.executor.shown();
-        let own = self.laws.iter_mut().find_map(|law| {
-            let breach = law.on_peers(&shown).err()?;
+        let own = self.invariants.iter_mut().find_map(|invariant| {
+            let breach = invariant.on_peers(&shown).err()?;
             let expected = breach.expected;
             let found = breach.found;
             Some(violation(
-                law.name(),
-                law.says(),
+                invariant.name(),
+                invariant.says(),
                 breach.peer,
                 expected,
                 found,

@@ -12,10 +12,10 @@ use std::time::Duration;
 use peerglass_core::stored_text::PeerText;
 use peerglass_core::{Key, Peer, Time};
 use peerglass_mail::{
-    Command, Config, Draft, Event, Id, Mail, Message, Public, State, Strangers, Wire,
+    Command, Config, Draft, Event, Id, Mail, Message, PublicKey, State, Strangers, Wire,
 };
 use peerglass_sim::Frames;
-use peerglass_sim::laws::{Breach, Law, Shown, Verdict, View};
+use peerglass_sim::invariants::{Breach, Invariant, Shown, Verdict, View};
 use peerglass_trace::{Record, What};
 use serde::Deserialize;
 
@@ -167,7 +167,7 @@ impl Subject for People {
         ]
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Mail, Heard<Mail>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Mail, Heard<Mail>>>> {
         let name = Self::LAWS.iter().copied().find(|known| *known == name)?;
         Some(Box::new(Guarantee {
             name,
@@ -189,12 +189,12 @@ struct Guarantee {
     /// The number of each peer's events that have been checked.
     checked: BTreeMap<Peer, usize>,
     /// The messages delivered to applications: receiver, sender and ID.
-    delivered: BTreeSet<(Peer, Public, Id)>,
+    delivered: BTreeSet<(Peer, PublicKey, Id)>,
     /// The peers that have lost their state or had a disk fault.
     wiped: BTreeSet<Peer>,
 }
 
-impl Law<Mail, Heard<Mail>> for Guarantee {
+impl Invariant<Mail, Heard<Mail>> for Guarantee {
     fn name(&self) -> &'static str {
         self.name
     }
@@ -281,7 +281,7 @@ impl Guarantee {
         let mut fork = view.calm();
         fork.run_until(fork.now() + DRAIN_TIME);
         let is_healthy = |peer: Peer| view.is_sound(peer) && !self.wiped.contains(&peer);
-        let healthy: BTreeSet<Public> = view
+        let healthy: BTreeSet<PublicKey> = view
             .peers()
             .filter(|(peer, _)| is_healthy(*peer))
             .map(|(_, mail)| mail.card().key)

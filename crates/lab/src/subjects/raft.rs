@@ -7,11 +7,11 @@ mod server;
 use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_agree::Raft;
-use peerglass_agree::raft::laws::{Broken, Property, Safety};
+use peerglass_agree::raft::invariants::{Broken, Property, Safety};
 use peerglass_agree::raft::{Command, Config, Event, Message, Wire};
 use peerglass_core::{Peer, Time};
 use peerglass_sim::Frames;
-use peerglass_sim::laws::{Breach, Law, Shown, Verdict};
+use peerglass_sim::invariants::{Breach, Invariant, Shown, Verdict};
 use serde::Deserialize;
 
 use crate::scenario::{Behaviour, Lie, Scenario};
@@ -177,11 +177,11 @@ impl Subject for Servers {
         ]
     }
 
-    fn law(&self, name: &str) -> Option<Box<dyn Law<Server, Heard<Server>>>> {
+    fn law(&self, name: &str) -> Option<Box<dyn Invariant<Server, Heard<Server>>>> {
         let property = Property::ALL
             .into_iter()
             .find(|known| known.name() == name)?;
-        Some(Box::new(SafetyLaw {
+        Some(Box::new(SafetyInvariant {
             property,
             safety: Safety::of(property),
             checked: Vec::new(),
@@ -218,7 +218,7 @@ fn leader_at(seen: &Seen<'_, Servers>, at: Time) -> Option<Peer> {
 
 /// One of the five safety properties. It sees every event that servers emit, however rarely the
 /// state is checked.
-struct SafetyLaw {
+struct SafetyInvariant {
     property: Property,
     /// The checker: `hear` checks one event, and `look` the state of all servers.
     safety: Safety,
@@ -228,7 +228,7 @@ struct SafetyLaw {
     digests: BTreeMap<u64, [u8; 32]>,
 }
 
-impl SafetyLaw {
+impl SafetyInvariant {
     /// Compares application states, which also covers the commands that a snapshot replaced.
     fn compare_state(&mut self, peer: Peer, server: &Server) -> Verdict {
         let index = server.raft.commit();
@@ -240,7 +240,7 @@ impl SafetyLaw {
     }
 }
 
-impl Law<Server, Heard<Server>> for SafetyLaw {
+impl Invariant<Server, Heard<Server>> for SafetyInvariant {
     fn name(&self) -> &'static str {
         self.property.name()
     }

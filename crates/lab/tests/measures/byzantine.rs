@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use peerglass_core::Peer;
 use peerglass_lab::Scenario;
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_trace::{Off, Record, What};
 
 use super::run_records::RunRecords;
@@ -49,10 +49,11 @@ fn receivers(sent: &[&Record]) -> BTreeSet<u32> {
     sent.iter().map(receiver).collect()
 }
 
-fn violated(text: &str, law: &str) -> bool {
+fn violated(text: &str, invariant: &str) -> bool {
     let scenario = Scenario::parse(text, "x.toml".as_ref()).expect("it is right");
-    let (seed, laws): (u64, Laws) = (scenario.seed, law.parse().expect("it is a law"));
-    let run = scenario.start(seed, Box::new(Off), Some(&laws));
+    let (seed, invariants): (u64, Invariants) =
+        (scenario.seed, invariant.parse().expect("it is a law"));
+    let run = scenario.start(seed, Box::new(Off), Some(&invariants));
     run.expect("it can be run").run(1, &mut |_| true).is_some()
 }
 

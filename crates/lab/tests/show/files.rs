@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex};
 
 use peerglass_core::{Peer, Protocol, Value};
 use peerglass_lab::host::LabHost;
-use peerglass_lab::laws::{Laws, WatchedRun};
+use peerglass_lab::invariants::{Invariants, WatchedRun};
 use peerglass_lab::{Run, Scenario};
-use peerglass_sim::laws::{Verdict, View};
-use peerglass_sim::{Host, Law};
+use peerglass_sim::invariants::{Verdict, View};
+use peerglass_sim::{Host, Invariant};
 use peerglass_stack::Stack;
 use peerglass_trace::{Capture, Counting, Record};
 
@@ -22,7 +22,7 @@ struct Truth {
     compared: Arc<Mutex<BTreeSet<String>>>,
 }
 
-impl Law<Stack, LabHost> for Truth {
+impl Invariant<Stack, LabHost> for Truth {
     fn name(&self) -> &'static str {
         "state"
     }
@@ -66,9 +66,9 @@ impl Law<Stack, LabHost> for Truth {
 fn compare(lab: &str, peers: u32) -> BTreeSet<String> {
     let labs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs");
     let scenario = Scenario::load(&labs.join(lab)).unwrap().with_peers(peers);
-    let laws: Laws = "panic,silence".parse().unwrap();
+    let invariants: Invariants = "panic,silence".parse().unwrap();
     let recorder = Counting::new(Capture::Operations);
-    let mut run: WatchedRun<Counting> = Run::watched(scenario, 1, recorder, &laws).unwrap();
+    let mut run: WatchedRun<Counting> = Run::watched(scenario, 1, recorder, &invariants).unwrap();
     let truth = Truth::default();
     let compared = Arc::clone(&truth.compared);
     run.under(Box::new(truth));

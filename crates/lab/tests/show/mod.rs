@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use peerglass_core::describe::Step;
-use peerglass_core::{Acquaintances, Peer, Show, Shown, Time, Value};
+use peerglass_core::{Peer, PeerKeys, Show, Shown, Time, Value};
 use peerglass_lab::Scenario;
 use peerglass_trace::internal::corrected;
 use peerglass_trace::{Capture, Record, What};
@@ -28,7 +28,7 @@ impl State {
     /// The state that `show` lists now, without any history.
     fn fresh(peer: Peer, show: impl FnOnce(&mut Show<'_>)) -> Self {
         let mut state = Self::default();
-        let keys = Acquaintances::derived(0);
+        let keys = PeerKeys::derived(0);
         Shown::default().update(Time::ZERO, peer, keys, show, |told| state.apply(&told.step));
         state
     }

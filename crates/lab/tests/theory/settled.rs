@@ -179,17 +179,10 @@ impl Settled {
         let now = cx.now();
         let me = cx.me();
         let config = cx.config();
-        let acquaintances = cx.acquaintances();
+        let peer_keys = cx.acquaintances();
         run(
             &mut self.stack,
-            &mut Cx::new(
-                now,
-                me,
-                &config.stack,
-                acquaintances,
-                cx.rng(),
-                &mut effects,
-            ),
+            &mut Cx::new(now, me, &config.stack, peer_keys, cx.rng(), &mut effects),
         );
         effects
     }

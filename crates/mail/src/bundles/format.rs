@@ -14,7 +14,7 @@ use peerglass_core::wire::{put_frame, take_frame};
 
 use super::{InvalidBundle, MAX_BUNDLE};
 use crate::card::Card;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 const MAGIC: &[u8] = b"peerglass-bundle";
 const VERSION: u8 = 1;
@@ -22,7 +22,7 @@ const CHECKSUM: usize = 32;
 
 /// The parts of a bundle.
 pub(super) struct BundleFile<'a> {
-    pub(super) to: Public,
+    pub(super) to: PublicKey,
     pub(super) card: Card,
     pub(super) sealed: &'a [u8],
 }
@@ -52,7 +52,7 @@ impl<'a> BundleFile<'a> {
         let body = Some(body).filter(|body| Key::of(body).to_bytes() == *checksum)?;
         let (to, mut sealed) = body.get(MAGIC.len() + 1..)?.split_first_chunk()?;
         let card = Card::read(take_frame(&mut sealed, MAX_BUNDLE).ok()?).ok()?;
-        let to = Public::from_bytes(*to);
+        let to = PublicKey::from_bytes(*to);
         Some(Self { to, card, sealed })
     }
 }

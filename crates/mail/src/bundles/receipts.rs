@@ -13,7 +13,7 @@ use peerglass_core::{Cx, Saved, Time};
 
 use super::MAX_MESSAGES;
 use crate::envelope::{Id, Item, Refusal};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 
 const ROW: &str = "bundle-receipts";
@@ -32,7 +32,7 @@ pub(super) struct Receipt {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Bundles {
     /// The number of each sender's saved row, and its receipts.
-    senders: BTreeMap<Public, (u64, Vec<Receipt>)>,
+    senders: BTreeMap<PublicKey, (u64, Vec<Receipt>)>,
     next_row: u64,
 }
 
@@ -49,7 +49,7 @@ impl Bundles {
     }
 
     /// Returns the acknowledgements for `sender`.
-    pub(super) fn receipts(&self, sender: Public, date: Time) -> impl Iterator<Item = Item> {
+    pub(super) fn receipts(&self, sender: PublicKey, date: Time) -> impl Iterator<Item = Item> {
         let receipts = self.senders.get(&sender).into_iter();
         let receipts = receipts.flat_map(|(_, receipts)| receipts);
         let current = receipts.filter(move |receipt| receipt.until > date);
@@ -59,7 +59,7 @@ impl Bundles {
     /// Stores the receipts of one import, and forgets those that are old.
     pub(super) fn add_receipts(
         &mut self,
-        sender: Public,
+        sender: PublicKey,
         new: Vec<Receipt>,
         date: Time,
         cx: &mut Cx<'_, Mail>,
@@ -85,7 +85,7 @@ impl Bundles {
     }
 }
 
-fn encode(sender: Public, receipts: &[Receipt]) -> Vec<u8> {
+fn encode(sender: PublicKey, receipts: &[Receipt]) -> Vec<u8> {
     let mut out = Vec::new();
     put_varint_field(&mut out, 1, VERSION);
     put_bytes_field(&mut out, 2, &sender.to_bytes());
@@ -100,14 +100,14 @@ fn encode(sender: Public, receipts: &[Receipt]) -> Vec<u8> {
 }
 
 /// `None`: the row is of another version.
-fn decode(row: &[u8]) -> Result<Option<(Public, Vec<Receipt>)>, WireError> {
+fn decode(row: &[u8]) -> Result<Option<(PublicKey, Vec<Receipt>)>, WireError> {
     let mut sender = None;
     let mut receipts = Vec::new();
     let mut fields = FieldReader::new(row);
     while let Some((field, value)) = fields.next()? {
         match field {
             1 if value.varint()? != VERSION => return Ok(None),
-            2 => sender = value.bytes()?.try_into().ok().map(Public::from_bytes),
+            2 => sender = value.bytes()?.try_into().ok().map(PublicKey::from_bytes),
             3 => {
                 let mut rest = value.bytes()?;
                 receipts.push(Receipt {

@@ -7,11 +7,11 @@ use crate::envelope::{Id, Refusal};
 use crate::{Command, Draft};
 
 impl Machine {
-    fn send(&mut self, to: Public, body: &str) {
+    fn send(&mut self, to: PublicKey, body: &str) {
         self.send_draft(to, body.into(), false);
     }
 
-    fn send_draft(&mut self, to: Public, body: String, is_private: bool) {
+    fn send_draft(&mut self, to: PublicKey, body: String, is_private: bool) {
         let draft = Draft {
             body: body.into(),
             life: Some(DAY * 365),
@@ -21,7 +21,7 @@ impl Machine {
         self.command(Command::Send { tag: 0, to, draft }.into());
     }
 
-    fn export(&mut self, to: Public) -> Exported {
+    fn export(&mut self, to: PublicKey) -> Exported {
         match self.request(endpoint::Request::Bundles(Request::Export(to))) {
             Some(endpoint::Reply::Bundles(Reply::Exported(exported))) => exported,
             other => panic!("{other:?}"),

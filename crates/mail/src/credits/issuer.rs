@@ -10,7 +10,7 @@ use peerglass_core::{Cx, Time};
 use super::ticket::{AccessTicket, InvalidTicket};
 use super::{Host, Layer};
 use crate::envelope::Id;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 impl<P: Host> Layer<'_, P> {
     pub(super) fn issue_ticket(
@@ -28,7 +28,7 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn check_ticket(
         &mut self,
         ticket: &AccessTicket,
-        holder: Option<Public>,
+        holder: Option<PublicKey>,
         cx: &mut Cx<'_, P>,
     ) -> Result<(), InvalidTicket> {
         if ticket.issuer() != self.mail.identity.key() {
@@ -44,7 +44,7 @@ impl<P: Host> Layer<'_, P> {
     pub(super) fn accept_ticket(
         &mut self,
         ticket: &AccessTicket,
-        holder: Option<Public>,
+        holder: Option<PublicKey>,
         attempt: u64,
         cx: &mut Cx<'_, P>,
     ) -> Result<(), InvalidTicket> {

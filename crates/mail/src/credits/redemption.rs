@@ -18,7 +18,7 @@ use super::wire::Redemption;
 use super::{Host, Layer, Reply, Timer, reply};
 use crate::envelope::Channel;
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::control::Control;
 
 impl<P: Host> Layer<'_, P> {
@@ -77,7 +77,7 @@ impl<P: Host> Layer<'_, P> {
     fn handle_redemption(
         &mut self,
         raw: &[u8],
-        holder: Public,
+        holder: PublicKey,
         attempt: u64,
         cx: &mut Cx<'_, P>,
     ) -> Result<(), InvalidTicket> {
@@ -90,7 +90,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Sends a control item once. If there is no path now, the holder's next retransmission may
     /// find one.
-    fn send_redemption(&mut self, to: Public, item: &Redemption, cx: &mut Cx<'_, P>) {
+    fn send_redemption(&mut self, to: PublicKey, item: &Redemption, cx: &mut Cx<'_, P>) {
         let body = item.encode().into();
         self.with_mail(cx, |mail, cx| {
             mail.send_control(to, Channel::Credits, body, false, cx)

@@ -9,7 +9,7 @@ use peerglass_core::{Cx, Protocol, Saved, Time};
 
 use super::ticket::{AccessTicket, InvalidTicket};
 use crate::envelope::Id;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::ledger::rows::Row;
 
 const SPENT_ROW: &str = "spent-ticket";
@@ -32,7 +32,7 @@ pub(super) struct Spent {
 struct Use {
     row: u64,
     /// The peer that presented the ticket, if one was named.
-    holder: Option<Public>,
+    holder: Option<PublicKey>,
     /// The remote redemption that has spent it, or zero.
     attempt: u64,
 }
@@ -73,7 +73,7 @@ impl Spent {
     pub(super) fn check(
         &self,
         ticket: &AccessTicket,
-        holder: Option<Public>,
+        holder: Option<PublicKey>,
     ) -> Result<(), InvalidTicket> {
         match self.get(ticket) {
             None => Ok(()),
@@ -88,7 +88,7 @@ impl Spent {
     pub(super) fn insert<P: Protocol>(
         &mut self,
         ticket: &AccessTicket,
-        holder: Option<Public>,
+        holder: Option<PublicKey>,
         attempt: u64,
         cx: &mut Cx<'_, P>,
     ) {
@@ -111,7 +111,12 @@ impl Spent {
     }
 
     /// Returns whether this very redemption has spent the ticket.
-    pub(super) fn is_spent_by(&self, ticket: &AccessTicket, holder: Public, attempt: u64) -> bool {
+    pub(super) fn is_spent_by(
+        &self,
+        ticket: &AccessTicket,
+        holder: PublicKey,
+        attempt: u64,
+    ) -> bool {
         let used = self.get(ticket);
         used.is_some_and(|used| used.holder == Some(holder) && used.attempt == attempt)
     }

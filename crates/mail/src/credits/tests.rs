@@ -27,12 +27,12 @@ impl Machine {
         self.credits(Request::SetAllowance(resource.into(), Some(allowance)));
     }
 
-    fn charge(&mut self, peer: Public, resource: &str, amount: u64) -> Result<(), Duration> {
+    fn charge(&mut self, peer: PublicKey, resource: &str, amount: u64) -> Result<(), Duration> {
         self.call(|endpoint, cx| endpoint.mail.charge(peer, resource, amount, cx))
             .unwrap()
     }
 
-    fn balance(&mut self, peer: Public, resource: &str) -> Option<u64> {
+    fn balance(&mut self, peer: PublicKey, resource: &str) -> Option<u64> {
         match self.credits(Request::Balance(peer, resource.into())) {
             Some(Reply::Balance(units)) => units,
             other => panic!("{other:?}"),
@@ -40,8 +40,8 @@ impl Machine {
     }
 }
 
-fn fresh_key(number: u64) -> Public {
-    Public::from_bytes(peerglass_core::Key::of(&number.to_be_bytes()).to_bytes())
+fn fresh_key(number: u64) -> PublicKey {
+    PublicKey::from_bytes(peerglass_core::Key::of(&number.to_be_bytes()).to_bytes())
 }
 
 #[test]
@@ -67,11 +67,18 @@ fn a_welcomed_peer_stays_a_stranger_until_the_application_adds_it() {
     let (mut host, guest) = (Machine::new(1), Machine::new(2));
     host.config.strangers = Strangers::Welcome;
     host.allow(CALLS, Allowance::new(10).strangers(3, 0));
-    let carrier = 0;
+    let transport = 0;
     let frame = announcement(guest.endpoint.mail.card(), false);
     host.call(|endpoint, cx| {
         use peerglass_core::{Peer, Protocol};
-        endpoint.on_message(Peer(1), Message { carrier, frame }, cx);
+        endpoint.on_message(
+            Peer(1),
+            Message {
+                carrier: transport,
+                frame,
+            },
+            cx,
+        );
         endpoint.mail.reward(guest.key(), CALLS, 5, cx.now());
     });
     assert!(host.endpoint.mail.contacts.has(guest.key()));

@@ -16,7 +16,7 @@ use peerglass_core::{Time, pasted};
 use thiserror::Error;
 
 use crate::envelope::Id;
-use crate::keys::{Public, Secret};
+use crate::keys::{PublicKey, Secret};
 use crate::ledger::rows::Row;
 
 const PREFIX: &str = "pga1";
@@ -32,7 +32,7 @@ const LONGEST: usize = 512;
 /// token, so treat it like a password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct AccessTicket {
-    issuer: Public,
+    issuer: PublicKey,
     resource: String,
     amount: u64,
     pub(super) expiry: Time,
@@ -116,7 +116,7 @@ impl AccessTicket {
 
     /// Returns the peer that has signed the ticket, and accepts it.
     #[must_use]
-    pub fn issuer(&self) -> Public {
+    pub fn issuer(&self) -> PublicKey {
         self.issuer
     }
 

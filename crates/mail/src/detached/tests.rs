@@ -15,7 +15,7 @@ impl Machine {
         }
     }
 
-    fn encrypt(&mut self, to: Public, data: &[u8]) -> Vec<u8> {
+    fn encrypt(&mut self, to: PublicKey, data: &[u8]) -> Vec<u8> {
         match self.detached(Request::Encrypt(to, Bytes::copy_from_slice(data))) {
             Reply::Encrypted(ciphertext) => ciphertext,
             other => panic!("{other:?}"),

@@ -11,7 +11,7 @@ use peerglass_core::{Cx, Protocol, Saved};
 
 use super::requests::Failure;
 use crate::card::Hint;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 const ROW: &str = "pin";
 /// Later versions may add fields. Their pins are still enforced, because ignoring one would trust
@@ -21,7 +21,7 @@ const VERSION: u64 = 1;
 #[derive(Clone, Debug, PartialEq)]
 struct Pin {
     row: u64,
-    key: Public,
+    key: PublicKey,
     /// The addresses at which the key was proved.
     hints: Vec<Hint>,
 }
@@ -43,19 +43,19 @@ impl Pins {
         pins
     }
 
-    pub(super) fn key(&self, name: &str) -> Option<Public> {
+    pub(super) fn key(&self, name: &str) -> Option<PublicKey> {
         self.by_name.get(name).map(|pin| pin.key)
     }
 
     /// Fails if `name` is pinned to another key than `shown`.
-    pub(super) fn check(&self, name: &str, shown: Public) -> Result<(), Failure> {
+    pub(super) fn check(&self, name: &str, shown: PublicKey) -> Result<(), Failure> {
         match self.key(name) {
             Some(pinned) if pinned != shown => Err(Failure::KeyChanged { pinned, shown }),
             _ => Ok(()),
         }
     }
 
-    pub(super) fn addresses(&self) -> impl Iterator<Item = (Public, &Hint)> {
+    pub(super) fn addresses(&self) -> impl Iterator<Item = (PublicKey, &Hint)> {
         let pins = self.by_name.values();
         pins.flat_map(|pin| pin.hints.iter().map(|hint| (pin.key, hint)))
     }
@@ -63,7 +63,7 @@ impl Pins {
     pub(super) fn insert(
         &mut self,
         name: &str,
-        key: Public,
+        key: PublicKey,
         hints: Vec<Hint>,
         cx: &mut Cx<'_, impl Protocol>,
     ) {
@@ -101,22 +101,22 @@ impl Pin {
         let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).ok();
         let mut name = None;
         let mut key = None;
-        let mut carrier = None;
+        let mut transport = None;
         let mut hints = Vec::new();
         let mut fields = FieldReader::new(bytes);
         while let Some((field, value)) = fields.next().ok()? {
             match field {
                 2 => name = text(value.bytes().ok()?),
                 3 => key = value.bytes().ok()?.try_into().ok(),
-                4 => carrier = text(value.bytes().ok()?),
+                4 => transport = text(value.bytes().ok()?),
                 5 => hints.push(Hint {
-                    carrier: carrier.take()?,
+                    carrier: transport.take()?,
                     address: text(value.bytes().ok()?)?,
                 }),
                 _ => {}
             }
         }
-        let key = Public::from_bytes(key?);
+        let key = PublicKey::from_bytes(key?);
         Some((name?, Self { row, key, hints }))
     }
 }

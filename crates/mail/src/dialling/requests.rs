@@ -5,9 +5,9 @@ use core::time::Duration;
 use peerglass_core::{Describe, Fields};
 
 use crate::card::{Card, Hint};
-use crate::config::Carrier;
+use crate::config::TransportInfo;
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::Path;
 
 /// A request from the application or the driver.
@@ -57,7 +57,7 @@ pub enum Request {
 #[non_exhaustive]
 pub enum Reply {
     /// The key that was proved at the address.
-    Dialled(Result<Public, Failure>),
+    Dialled(Result<PublicKey, Failure>),
     /// Whether there was a pin.
     Forgotten(bool),
     /// One of this peer's cards. `None`: there is no private transport.
@@ -65,7 +65,7 @@ pub enum Reply {
     /// The status of the transports.
     Carriers {
         /// The started transports, each with the reason if it is down.
-        started: Vec<(Carrier, Option<String>)>,
+        started: Vec<(TransportInfo, Option<String>)>,
         /// The names of the transports that failed to start, each with the reason.
         unavailable: Vec<(String, String)>,
     },
@@ -80,13 +80,13 @@ pub enum Failure {
     /// No peer responded. Holds the reasons that the transports reported.
     Silent(Vec<String>),
     /// A card with this key was received, but the challenge was not answered.
-    Unproved(Public),
+    Unproved(PublicKey),
     /// The card's key differs from the pinned key.
     KeyChanged {
         /// The key of the pin.
-        pinned: Public,
+        pinned: PublicKey,
         /// The key of the card.
-        shown: Public,
+        shown: PublicKey,
     },
     /// The address is this peer's own.
     Itself,

@@ -11,7 +11,7 @@ use super::{Endpoint, Event, Headers, Reply, Tag, Timer};
 use crate::dialling::Dialling;
 use crate::flow::Flow;
 use crate::gateways::Gateways;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::layer::{Host, Layer};
 use crate::mail::Mail;
 use crate::services::Services;
@@ -74,7 +74,7 @@ impl gateways::Host for Endpoint {
 
     fn learn_service(
         layer: &mut Layer<'_, Gateways, Self>,
-        via: Public,
+        via: PublicKey,
         record: Bytes,
         cx: &mut Cx<'_, Self>,
     ) {
@@ -85,7 +85,7 @@ impl gateways::Host for Endpoint {
         layer: &Layer<'_, Gateways, Self>,
         is_private: bool,
         now: Time,
-    ) -> Vec<(Public, String, u64, Bytes)> {
+    ) -> Vec<(PublicKey, String, u64, Bytes)> {
         let (services, ..) = &layer.others;
         services.forwardable(layer.mail, is_private, now)
     }

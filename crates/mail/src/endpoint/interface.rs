@@ -93,7 +93,7 @@ pub enum Reply {
     /// From [`detached`].
     Detached(detached::Reply),
     /// The contacts that are still being sent an answer or transient publications.
-    Answering(Vec<crate::Public>),
+    Answering(Vec<crate::PublicKey>),
 }
 
 /// A timer, by layer.
@@ -111,7 +111,7 @@ pub enum Timer {
     /// A [`services`] timer.
     Services(services::Timer),
     /// For [`subscriptions`]: the exchange with this contact is due for maintenance.
-    Subscriptions(crate::Public),
+    Subscriptions(crate::PublicKey),
     /// For [`subscriptions`]: waiting publications may have timed out at this time.
     Publication(Time),
     /// For [`subscriptions`]: the members of work queues may be due for a poll.

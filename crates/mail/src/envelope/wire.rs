@@ -11,7 +11,7 @@ use super::{Channel, Envelope, Failure, Id, Item, Kind, Order, Refusal};
 use crate::card::Card;
 use crate::frame::slice_or_copy;
 use crate::headers::Headers;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The tag of an item in an envelope: field 2, with a length.
 const ITEM: u64 = 2 << 3 | 2;
@@ -180,7 +180,7 @@ struct ItemFields<'a> {
     left: Duration,
     /// The id of a message's predecessor, or of the request that a response answers.
     other: Option<Id>,
-    to: Option<Public>,
+    to: Option<PublicKey>,
     topic: &'a str,
     body: Option<&'a [u8]>,
     since: Duration,
@@ -200,7 +200,7 @@ fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
             3 => read.number = value.varint()?,
             4 => read.left = Duration::from_millis(value.varint()?),
             5 => read.other = Some(Id::read(value.bytes()?)?),
-            6 => read.to = value.bytes()?.try_into().ok().map(Public::from_bytes),
+            6 => read.to = value.bytes()?.try_into().ok().map(PublicKey::from_bytes),
             7 => {
                 let text = core::str::from_utf8(value.bytes()?);
                 read.topic = text.map_err(|_| WireError::Invalid("a topic is not UTF-8"))?;
@@ -322,7 +322,7 @@ mod tests {
         };
         vec![
             letter(Kind::Own, Some(id), None),
-            letter(Kind::Hold, None, Some(Public::from_bytes([3; 32]))),
+            letter(Kind::Hold, None, Some(PublicKey::from_bytes([3; 32]))),
             letter(Kind::Forward, None, None),
             Item::Ack { id, refused: None },
             Item::Ack {

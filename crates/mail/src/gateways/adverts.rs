@@ -13,7 +13,7 @@ use super::clients::Gateway;
 use super::uplinks::Uplink;
 use super::wire::{MAX_HOPS, Table};
 use crate::config::{Config, Tier};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::mail::routed::Advert;
 use crate::paths::Path;
@@ -25,10 +25,12 @@ const SLOW_RATE: u64 = 1_000;
 
 /// Returns what is known of a link before it is measured.
 pub(super) fn link(mail: &Mail, path: Path, config: &Config) -> Advert {
-    let carrier = config.carrier(path.carrier);
-    let is_slow = carrier.is_some_and(|carrier| carrier.tier == Tier::Slow);
+    let transport = config.carrier(path.carrier);
+    let is_slow = transport.is_some_and(|transport| transport.tier == Tier::Slow);
     Advert {
-        rtt: carrier.map(|carrier| carrier.typical).unwrap_or_default(),
+        rtt: transport
+            .map(|transport| transport.typical)
+            .unwrap_or_default(),
         rate: mail
             .pacer
             .rate(path.carrier)
@@ -51,18 +53,18 @@ pub(super) fn damped_rtt(old: Option<Duration>, measured: Duration) -> Duration 
 }
 
 /// Returns whether a route, given in pieces, visits no peer twice.
-pub(super) fn is_loop_free(pieces: &[&[Public]]) -> bool {
+pub(super) fn is_loop_free(pieces: &[&[PublicKey]]) -> bool {
     let hops = pieces.iter().flat_map(|piece| piece.iter());
     let mut numbered = hops.clone().enumerate();
     numbered.all(|(at, hop)| hops.clone().take(at).all(|earlier| earlier != hop))
 }
 
 /// All routes that a gateway can forward on, by destination, the cheapest first.
-pub(super) struct Candidates(BTreeMap<Public, Vec<(Vec<Public>, Advert)>>);
+pub(super) struct Candidates(BTreeMap<PublicKey, Vec<(Vec<PublicKey>, Advert)>>);
 
 impl Candidates {
-    pub(super) fn new(gateway: &Gateway, uplinks: &BTreeMap<Public, Uplink>) -> Self {
-        let mut all = BTreeMap::<Public, Vec<_>>::new();
+    pub(super) fn new(gateway: &Gateway, uplinks: &BTreeMap<PublicKey, Uplink>) -> Self {
+        let mut all = BTreeMap::<PublicKey, Vec<_>>::new();
         for (key, client) in &gateway.clients {
             let direct = (vec![*key], client.link.clone());
             // A neighbour forwards for this gateway only if each is the other's client.
@@ -80,10 +82,10 @@ impl Candidates {
     }
 
     /// Returns the table for a client. `is_gateway`: it also forwards for other senders.
-    pub(super) fn table(&self, gateway: &Gateway, client: Public, is_gateway: bool) -> Table {
+    pub(super) fn table(&self, gateway: &Gateway, client: PublicKey, is_gateway: bool) -> Table {
         let mut choices = [const { Vec::new() }; 3];
         for (to, routes) in &self.0 {
-            let allowed = |(hops, advert): &(Vec<Public>, Advert)| {
+            let allowed = |(hops, advert): &(Vec<PublicKey>, Advert)| {
                 let mut advert = advert.clone();
                 if let Some((policy, is_inside)) = gateway.border(client, hops[0]) {
                     let allow = policy.allow_list_from(is_inside);

@@ -10,7 +10,7 @@ use super::feed::{Feed, Record};
 use super::policy::{Federation, FederationError};
 use super::wire::{Change, Hello, Packet, Update};
 use super::{Host, Layer, Timer};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::mail::routed::Advert;
 use crate::paths::Path;
@@ -28,16 +28,16 @@ const REFUSAL_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Gateway {
     pub(super) policy: Option<Box<Federation>>,
-    pub(super) clients: BTreeMap<Public, Client>,
+    pub(super) clients: BTreeMap<PublicKey, Client>,
 }
 
 impl Gateway {
     /// Returns the policy and whether `from` is inside, if two clients are on different sides.
-    pub(super) fn border(&self, from: Public, to: Public) -> Option<(&Federation, bool)> {
+    pub(super) fn border(&self, from: PublicKey, to: PublicKey) -> Option<(&Federation, bool)> {
         let policy = self.policy.as_deref()?;
         let is_inside = |key| {
             let client = self.clients.get(&key);
-            client.is_some_and(|client| policy.is_inside(key, &client.carrier))
+            client.is_some_and(|client| policy.is_inside(key, &client.transport))
         };
         (is_inside(from) != is_inside(to)).then(|| (policy, is_inside(from)))
     }
@@ -48,7 +48,7 @@ impl Gateway {
 pub(super) struct Client {
     /// The path of its last hello, and the name of that path's transport.
     pub(super) path: Path,
-    carrier: String,
+    transport: String,
     is_private: bool,
     pub(super) link: Advert,
     /// The timestamp of its last hello.
@@ -66,8 +66,8 @@ impl<P: Host> Layer<'_, P> {
         cx: &mut Cx<'_, P>,
     ) -> Result<(), FederationError> {
         if let Some(policy) = &policy {
-            let carriers = cx.config().carriers.iter();
-            policy.check(&carriers.map(|it| it.name.clone()).collect::<Vec<_>>())?;
+            let transports = cx.config().carriers.iter();
+            policy.check(&transports.map(|it| it.name.clone()).collect::<Vec<_>>())?;
         }
         let is_new = self.state.gateway.is_none();
         self.state.gateway.get_or_insert_default().policy = policy;
@@ -87,7 +87,13 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    pub(super) fn on_hello(&mut self, from: Public, path: Path, hello: &Hello, cx: &mut Cx<'_, P>) {
+    pub(super) fn on_hello(
+        &mut self,
+        from: PublicKey,
+        path: Path,
+        hello: &Hello,
+        cx: &mut Cx<'_, P>,
+    ) {
         let Some(gateway) = &mut self.state.gateway else {
             return;
         };
@@ -125,9 +131,9 @@ impl<P: Host> Layer<'_, P> {
         }
         let mut link = link(self.mail, path, cx.config());
         link.rtt = damped_rtt(None, hello.rtt);
-        let carrier = cx.config().carrier(path.carrier).map(|it| it.name.clone());
-        let carrier = carrier.unwrap_or_default();
-        let is_changed = known.is_none_or(|it| it.link != link || it.carrier != carrier);
+        let transport = cx.config().carrier(path.carrier).map(|it| it.name.clone());
+        let transport = transport.unwrap_or_default();
+        let is_changed = known.is_none_or(|it| it.link != link || it.transport != transport);
         let mut feed = match gateway.clients.remove(&from) {
             Some(client) if !is_new => client.feed,
             _ => Feed::new(hello.session, cx.rng()),
@@ -136,7 +142,7 @@ impl<P: Host> Layer<'_, P> {
         feed.set_rate(link.rate, cx.now());
         let client = Client {
             path,
-            carrier,
+            transport,
             is_private: cx.config().is_private(path),
             link,
             timestamp: hello.timestamp,
@@ -158,7 +164,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Tells a client when its allowance will cover a frame, unless that is never.
-    pub(super) fn refuse(&mut self, key: Public, wait: Duration, cx: &mut Cx<'_, P>) {
+    pub(super) fn refuse(&mut self, key: PublicKey, wait: Duration, cx: &mut Cx<'_, P>) {
         let gateway = self.state.gateway.as_mut();
         if let Some(client) = gateway.and_then(|gateway| gateway.clients.get_mut(&key))
             && (wait < Duration::MAX && client.next_refusal <= cx.now())
@@ -180,7 +186,7 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    pub(super) fn on_client_bye(&mut self, from: Public, session: u64, cx: &mut Cx<'_, P>) {
+    pub(super) fn on_client_bye(&mut self, from: PublicKey, session: u64, cx: &mut Cx<'_, P>) {
         self.retain_clients(|_, key, it| key != from || it.feed.session != session, cx);
     }
 
@@ -202,7 +208,7 @@ impl<P: Host> Layer<'_, P> {
 
     fn retain_clients(
         &mut self,
-        keep: impl Fn(&Mail, Public, &Client) -> bool,
+        keep: impl Fn(&Mail, PublicKey, &Client) -> bool,
         cx: &mut Cx<'_, P>,
     ) {
         let Some(Gateway { clients, .. }) = &mut self.state.gateway else {
@@ -239,24 +245,24 @@ impl<P: Host> Layer<'_, P> {
     /// Sends a page to each client that can take one. If it is lost, the next hello fetches it.
     pub(super) fn advertise(&mut self, cx: &mut Cx<'_, P>) {
         let clients = self.state.gateway.iter();
-        let clients: Vec<Public> = clients.flat_map(|it| it.clients.keys().copied()).collect();
+        let clients: Vec<PublicKey> = clients.flat_map(|it| it.clients.keys().copied()).collect();
         for client in self.start_pages(&clients, cx.now()) {
             self.send_update(client, 0, cx);
         }
     }
 
     /// Starts the next page for those of these clients that need one, and returns them.
-    fn start_pages(&mut self, clients: &[Public], now: Time) -> Vec<Public> {
+    fn start_pages(&mut self, clients: &[PublicKey], now: Time) -> Vec<PublicKey> {
         let Some(gateway) = &self.state.gateway else {
             return Vec::new();
         };
-        let is_ready = |key: &Public| {
+        let is_ready = |key: &PublicKey| {
             gateway
                 .clients
                 .get(key)
                 .is_some_and(|client| client.feed.is_ready(now))
         };
-        let mut ready: Vec<Public> = clients.iter().copied().filter(is_ready).collect();
+        let mut ready: Vec<PublicKey> = clients.iter().copied().filter(is_ready).collect();
         if ready.is_empty() {
             return ready;
         }
@@ -296,7 +302,7 @@ impl<P: Host> Layer<'_, P> {
         cards.chain(services).collect()
     }
 
-    fn send_update(&mut self, to: Public, echo: u64, cx: &mut Cx<'_, P>) {
+    fn send_update(&mut self, to: PublicKey, echo: u64, cx: &mut Cx<'_, P>) {
         let gateway = self.state.gateway.as_ref();
         if let Some(client) = gateway.and_then(|gateway| gateway.clients.get(&to)) {
             let path = client.path;

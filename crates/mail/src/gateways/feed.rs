@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::{Rng, Time};
 
 use super::wire::{Change, HELLO_EXCHANGE_BYTES, Hello, Packet, Table, Update};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The size in bytes at which a page is full: on a rate-limited link, and on any other.
 const SMALL_PAGE: usize = 700;
@@ -19,7 +19,7 @@ const PERCENT: u64 = 2;
 
 /// A signed record: its owner, the name of its service unless it is a card, its counter, and the
 /// change that carries it.
-pub(super) type Record = (Public, Option<String>, u64, Change);
+pub(super) type Record = (PublicKey, Option<String>, u64, Change);
 
 /// The routes and records that a client has been sent in one session.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +37,7 @@ pub(super) struct Feed {
     /// The client's table after that page.
     routes: Table,
     /// The counters of the records that it has got, each with the number of its page.
-    records: BTreeMap<(Public, Option<String>), (u64, u64)>,
+    records: BTreeMap<(PublicKey, Option<String>), (u64, u64)>,
     /// The time at which the token bucket is full again, on a rate-limited link.
     refilled_at: Time,
 }
@@ -132,7 +132,7 @@ impl Feed {
         let added = added.map(|(hops, advert)| Change::Add(hops.clone(), advert.clone()));
         let mut changes: Vec<_> = removed.chain(added).map(|change| (change, None)).collect();
 
-        let mut filters = BTreeMap::<Public, Vec<_>>::new();
+        let mut filters = BTreeMap::<PublicKey, Vec<_>>::new();
         for (hops, advert) in table {
             let to = hops[hops.len() - 1];
             filters.entry(to).or_default().push(&advert.filter);

@@ -11,7 +11,7 @@ use super::{Host, Layer, OPERATION};
 use crate::envelope::Channel;
 use crate::frame::{Frame, Message, UNIT, units};
 use crate::headers::Priority;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::ledger::FORWARDED;
 use crate::mail::pacer::TrafficClass;
 use crate::paths::{Path, is_route};
@@ -55,7 +55,7 @@ impl<P: Host> Layer<'_, P> {
     /// Handles a routed frame of `bytes` bytes from a neighbour.
     pub(super) fn on_routed_frame(
         &mut self,
-        from: Public,
+        from: PublicKey,
         mut routed: RoutedFrame,
         bytes: usize,
         cx: &mut Cx<'_, P>,
@@ -85,7 +85,7 @@ impl<P: Host> Layer<'_, P> {
 
     fn forward(
         &mut self,
-        from: Public,
+        from: PublicKey,
         mut routed: RoutedFrame,
         bytes: u64,
         cx: &mut Cx<'_, P>,
@@ -139,7 +139,7 @@ impl<P: Host> Layer<'_, P> {
     /// reports which of them are missing, and one lost frame does not cost the whole part.
     fn send_routed_frame(
         &mut self,
-        to: Public,
+        to: PublicKey,
         path: Path,
         routed: RoutedFrame,
         cx: &mut Cx<'_, P>,
@@ -162,7 +162,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Sends a packet by the best path to a neighbour that is not a route.
-    pub(super) fn send_directly(&mut self, to: Public, packet: &Packet, cx: &mut Cx<'_, P>) {
+    pub(super) fn send_directly(&mut self, to: PublicKey, packet: &Packet, cx: &mut Cx<'_, P>) {
         if let Some(path) = self.with_mail(cx, |mail, cx| mail.direct_path(to, cx)) {
             self.send_packet(to, path, packet, cx);
         }
@@ -171,7 +171,7 @@ impl<P: Host> Layer<'_, P> {
     /// Sends a packet to a neighbour. Returns whether it was queued.
     pub(super) fn send_packet(
         &mut self,
-        to: Public,
+        to: PublicKey,
         path: Path,
         packet: &Packet,
         cx: &mut Cx<'_, P>,

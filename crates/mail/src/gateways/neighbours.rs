@@ -28,7 +28,7 @@ use super::adverts::link;
 use super::clients::Gateway;
 use super::wire::{Packet, Version};
 use super::{Host, Layer, Timer};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::Path;
 
 /// The number of gateways for each member two links away.
@@ -54,8 +54,8 @@ pub(super) struct Neighbours {
     list: List,
     version: Version,
     /// The latest list of each member that has been a neighbour.
-    lists: BTreeMap<Public, (Version, List)>,
-    sent: BTreeMap<Public, SentList>,
+    lists: BTreeMap<PublicKey, (Version, List)>,
+    sent: BTreeMap<PublicKey, SentList>,
     /// The earliest time to send a changed list to all neighbours.
     next_round: Time,
     /// Whether a member has begun to use this gateway. The members that it wants to reach must
@@ -76,14 +76,17 @@ struct SentList {
     is_neighbour: bool,
 }
 
-fn fingerprint(key: Public) -> u32 {
+fn fingerprint(key: PublicKey) -> u32 {
     let [a, b, c, d, ..] = key.to_bytes();
     u32::from_be_bytes([a, b, c, d])
 }
 
 /// Returns the neighbours to use as gateways, given their lists in the order of their keys, and the
 /// members that need none.
-fn relays<'a>(lists: impl Iterator<Item = (Public, &'a List)>, one_hop: &List) -> BTreeSet<Public> {
+fn relays<'a>(
+    lists: impl Iterator<Item = (PublicKey, &'a List)>,
+    one_hop: &List,
+) -> BTreeSet<PublicKey> {
     let mut chosen = BTreeSet::new();
     let mut counts = BTreeMap::<u32, usize>::new();
     for (neighbour, list) in lists {
@@ -155,7 +158,7 @@ impl<P: Host> Layer<'_, P> {
         self.state.neighbours.alarm.set(next, timer, cx);
     }
 
-    fn choose_gateways(&mut self, one_hop: &[Public], cx: &mut Cx<'_, P>) {
+    fn choose_gateways(&mut self, one_hop: &[PublicKey], cx: &mut Cx<'_, P>) {
         let lists = &self.state.neighbours.lists;
         let lists = one_hop
             .iter()
@@ -173,7 +176,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Sends the list to the members for which it is due. Returns the next due time.
-    fn send_lists(&mut self, heard: &[Public], cx: &mut Cx<'_, P>) -> Option<Time> {
+    fn send_lists(&mut self, heard: &[PublicKey], cx: &mut Cx<'_, P>) -> Option<Time> {
         let is_round = self.state.neighbours.next_round <= cx.now();
         let has_new_client = core::mem::take(&mut self.state.neighbours.has_new_client);
         for peer in heard {
@@ -191,7 +194,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Sends the list to a member that has none or has not acknowledged it, or if `may_update` to
     /// one that has an older list.
-    fn send_list(&mut self, peer: Public, may_update: bool, cx: &mut Cx<'_, P>) {
+    fn send_list(&mut self, peer: PublicKey, may_update: bool, cx: &mut Cx<'_, P>) {
         let Some(edition) = self.mail.contacts.get(peer).map(|it| it.card.number) else {
             return;
         };
@@ -238,7 +241,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Has a neighbour acknowledge the list again, because the link to it may have failed.
-    pub(super) fn check_neighbour(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn check_neighbour(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         let sent = self.state.neighbours.sent.get_mut(&peer);
         if let Some(sent) = sent.filter(|it| it.retry.is_none()) {
             sent.retry = Some((cx.now(), 0));
@@ -246,10 +249,10 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    fn report_unanswered(&mut self, to: Public, cx: &mut Cx<'_, P>) {
+    fn report_unanswered(&mut self, to: PublicKey, cx: &mut Cx<'_, P>) {
         let from = self.mail.identity.key();
         let state = &self.state.neighbours;
-        let is_common = |(peer, sent): &(&Public, &SentList)| {
+        let is_common = |(peer, sent): &(&PublicKey, &SentList)| {
             let list = state.lists.get(peer);
             sent.is_neighbour && list.is_some_and(|it| it.1.contains(&fingerprint(to)))
         };
@@ -261,8 +264,8 @@ impl<P: Host> Layer<'_, P> {
 
     pub(super) fn on_unanswered(
         &mut self,
-        sender: Public,
-        (from, to): (Public, Public),
+        sender: PublicKey,
+        (from, to): (PublicKey, PublicKey),
         cx: &mut Cx<'_, P>,
     ) {
         if to == self.mail.identity.key() {
@@ -284,7 +287,7 @@ impl<P: Host> Layer<'_, P> {
 
     pub(super) fn on_neighbours(
         &mut self,
-        from: Public,
+        from: PublicKey,
         path: Path,
         (version, list): (Version, List),
         cx: &mut Cx<'_, P>,
@@ -305,7 +308,12 @@ impl<P: Host> Layer<'_, P> {
         self.send_packet(from, path, &Packet::NeighboursAck { version }, cx);
     }
 
-    pub(super) fn on_neighbours_ack(&mut self, from: Public, version: Version, cx: &mut Cx<'_, P>) {
+    pub(super) fn on_neighbours_ack(
+        &mut self,
+        from: PublicKey,
+        version: Version,
+        cx: &mut Cx<'_, P>,
+    ) {
         let sent = self.state.neighbours.sent.get_mut(&from);
         if let Some(sent) = sent.filter(|it| it.version == version) {
             sent.retry = None;
@@ -347,7 +355,7 @@ mod tests {
         fn a_shortest_path_between_any_two_members_leads_through_chosen_gateways(
             links in proptest::collection::btree_set((0..MEMBERS, 0..MEMBERS), 0..70),
         ) {
-            let key = |member: u8| Public::from_bytes([member; 32]);
+            let key = |member: u8| PublicKey::from_bytes([member; 32]);
             let is_link = |a, b| a != b && (links.contains(&(a, b)) || links.contains(&(b, a)));
             let one_hop = |a| (0..MEMBERS).filter(move |b| is_link(a, *b));
             let list = |a| List::from_iter(one_hop(a).map(key).map(fingerprint));

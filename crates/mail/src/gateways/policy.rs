@@ -8,7 +8,7 @@
 //!
 //! One honest end therefore suffices. Two ends that collude can put anything under a label.
 
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::labels::{Filter, Label, MAX_PATTERNS, MAX_TOPIC};
 
 /// The policy of a gateway between two networks, the *inside* and the *outside*.
@@ -16,8 +16,8 @@ use crate::labels::{Filter, Label, MAX_PATTERNS, MAX_TOPIC};
 /// Traffic within one network is not restricted. Nothing crosses that is not listed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Federation {
-    carriers: Vec<String>,
-    peers: Vec<Public>,
+    transports: Vec<String>,
+    peers: Vec<PublicKey>,
     outbound: Allow,
     inbound: Allow,
 }
@@ -32,13 +32,13 @@ impl Federation {
     /// Puts the clients that are attached by these transports inside.
     #[must_use]
     pub fn inside_carriers(mut self, names: impl IntoIterator<Item: Into<String>>) -> Self {
-        self.carriers.extend(names.into_iter().map(Into::into));
+        self.transports.extend(names.into_iter().map(Into::into));
         self
     }
 
     /// Puts these clients inside, whatever their transport. Peers behind a client are on its side.
     #[must_use]
-    pub fn inside_peers(mut self, keys: impl IntoIterator<Item = Public>) -> Self {
+    pub fn inside_peers(mut self, keys: impl IntoIterator<Item = PublicKey>) -> Self {
         self.peers.extend(keys);
         self
     }
@@ -62,19 +62,23 @@ impl Federation {
     /// # Errors
     ///
     /// Fails if no peer can be inside, a transport does not exist, or a list is invalid.
-    pub fn check(&self, carriers: &[String]) -> Result<(), FederationError> {
-        if self.carriers.is_empty() && self.peers.is_empty() {
+    pub fn check(&self, transports: &[String]) -> Result<(), FederationError> {
+        if self.transports.is_empty() && self.peers.is_empty() {
             return Err(FederationError::NoInside);
         }
-        if let Some(name) = self.carriers.iter().find(|name| !carriers.contains(name)) {
+        if let Some(name) = self
+            .transports
+            .iter()
+            .find(|name| !transports.contains(name))
+        {
             return Err(FederationError::Carrier(name.clone()));
         }
         self.outbound.filter.check()?;
         self.inbound.filter.check()
     }
 
-    pub(super) fn is_inside(&self, client: Public, carrier: &str) -> bool {
-        self.peers.contains(&client) || self.carriers.iter().any(|name| name == carrier)
+    pub(super) fn is_inside(&self, client: PublicKey, transport: &str) -> bool {
+        self.peers.contains(&client) || self.transports.iter().any(|name| name == transport)
     }
 
     /// Returns the list for traffic that comes from one side.
@@ -90,7 +94,7 @@ impl Federation {
     pub(super) fn passes(
         &self,
         is_from_inside: bool,
-        (from, to): (Public, Public),
+        (from, to): (PublicKey, PublicKey),
         label: Option<&Label>,
     ) -> bool {
         let (forth, back) = (
@@ -116,9 +120,9 @@ impl Federation {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Allow {
     /// `None` allows any sender.
-    senders: Option<Vec<Public>>,
+    senders: Option<Vec<PublicKey>>,
     /// `None` allows any receiver.
-    receivers: Option<Vec<Public>>,
+    receivers: Option<Vec<PublicKey>>,
     pub(super) filter: Filter,
 }
 
@@ -148,22 +152,22 @@ impl Allow {
 
     /// Allows only these senders. The default is any.
     #[must_use]
-    pub fn senders(mut self, keys: impl IntoIterator<Item = Public>) -> Self {
+    pub fn senders(mut self, keys: impl IntoIterator<Item = PublicKey>) -> Self {
         self.senders.get_or_insert_default().extend(keys);
         self
     }
 
     /// Allows only these receivers. The default is any.
     #[must_use]
-    pub fn receivers(mut self, keys: impl IntoIterator<Item = Public>) -> Self {
+    pub fn receivers(mut self, keys: impl IntoIterator<Item = PublicKey>) -> Self {
         self.receivers.get_or_insert_default().extend(keys);
         self
     }
 
     /// Returns whether anything may go from one peer to another. `None`: the sender is not known.
-    pub(super) fn allows_peers(&self, from: Option<Public>, to: Public) -> bool {
+    pub(super) fn allows_peers(&self, from: Option<PublicKey>, to: PublicKey) -> bool {
         let has =
-            |list: &Option<Vec<Public>>, key| list.as_ref().is_none_or(|it| it.contains(&key));
+            |list: &Option<Vec<PublicKey>>, key| list.as_ref().is_none_or(|it| it.contains(&key));
         !self.filter.is_empty()
             && from.is_none_or(|from| has(&self.senders, from))
             && has(&self.receivers, to)

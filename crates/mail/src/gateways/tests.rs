@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use peerglass_core::{Acquaintances, Cx, Effect, Key, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Key, Peer, PeerKeys, Protocol, Rng, Time};
 
 use super::adverts::MAX_ROUTES;
 use super::clients::{Gateway, MAX_CLIENTS};
@@ -13,7 +13,7 @@ use super::{Allow, Federation, Request, Timer};
 use crate::endpoint::{self, Endpoint, Headers, Priority};
 use crate::envelope::{Id, Item, Kind};
 use crate::frame::Frame;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::labels::Label;
 use crate::mail::routed::Advert;
 use crate::{Command, Config, Draft, Event, Mail, State};
@@ -55,7 +55,7 @@ impl Star {
         star
     }
 
-    fn key(&self, at: usize) -> Public {
+    fn key(&self, at: usize) -> PublicKey {
         self.peers[at].mail.identity.key()
     }
 
@@ -103,7 +103,7 @@ impl Star {
         let now = Time::from_secs(1);
         let me = Peer(at as u32);
         let mut effects = Vec::new();
-        let known = Acquaintances::derived(0);
+        let known = PeerKeys::derived(0);
         let cx = &mut Cx::new(now, me, &self.config, known, &mut self.rng, &mut effects);
         handler(&mut self.peers[at], cx);
         effects.into_iter().map(|effect| (at, effect)).collect()
@@ -301,7 +301,7 @@ fn a_route_with_a_loop_or_too_many_hops_is_refused() {
 #[test]
 fn a_gateway_that_makes_up_routes_and_senders_fills_only_bounded_tables() {
     let mut star = Star::new(|_| None);
-    let key = |number: u64| Public::from_bytes(Key::of(&number.to_be_bytes()).to_bytes());
+    let key = |number: u64| PublicKey::from_bytes(Key::of(&number.to_be_bytes()).to_bytes());
     let gateway = star.key(GATEWAY);
     for first in (0..3_000).step_by(1_000) {
         let Uplink { session, page, .. } = star.peers[ALICE].gateways.uplinks[&gateway];
@@ -353,7 +353,7 @@ fn a_contact_displaces_a_stranger_from_a_full_gateway() {
         let clients = &mut full.gateways.gateway.as_mut().unwrap().clients;
         let client = clients.remove(&bob).unwrap();
         for number in clients.len()..MAX_CLIENTS {
-            let key = Public::from_bytes(Key::of(&number.to_be_bytes()).to_bytes());
+            let key = PublicKey::from_bytes(Key::of(&number.to_be_bytes()).to_bytes());
             clients.insert(key, client.clone());
         }
         let path = full.mail.contacts.get(bob).unwrap().paths.iter().next();

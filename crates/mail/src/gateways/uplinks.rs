@@ -15,7 +15,7 @@ use super::adverts::{MAX_ROUTES, damped_rtt, is_loop_free, link};
 use super::wire::{Change, HELLO_EXCHANGE_BYTES, Hello, Packet, Update};
 use super::{Gateways, Host, Layer, OPERATION, Route, Timer};
 use crate::card::Card;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::routed::{Advert, RouteEntry};
 use crate::paths::Path;
 
@@ -68,7 +68,7 @@ pub(super) struct Uplink {
     /// The link to the gateway. `None`: it is down.
     pub(super) link: Option<Advert>,
     /// The gateway's routes, by the peers after the gateway.
-    pub(super) adverts: BTreeMap<Vec<Public>, Advert>,
+    pub(super) adverts: BTreeMap<Vec<PublicKey>, Advert>,
 }
 
 impl Uplink {
@@ -81,7 +81,10 @@ impl Uplink {
     }
 
     /// Returns whole routes: the gateway, then the peers after it.
-    pub(super) fn routes(&self, gateway: Public) -> impl Iterator<Item = (Vec<Public>, Advert)> {
+    pub(super) fn routes(
+        &self,
+        gateway: PublicKey,
+    ) -> impl Iterator<Item = (Vec<PublicKey>, Advert)> {
         self.adverts.iter().filter_map(move |(hops, advert)| {
             let advert = self.link.as_ref()?.then(advert);
             Some(([&[gateway], &hops[..]].concat(), advert))
@@ -98,7 +101,7 @@ fn interval(link: &Advert) -> Duration {
 }
 
 impl Gateways {
-    pub(super) fn is_refused(&self, gateway: Public, now: Time) -> bool {
+    pub(super) fn is_refused(&self, gateway: PublicKey, now: Time) -> bool {
         let uplink = self.uplinks.get(&gateway);
         uplink.is_some_and(|uplink| now < uplink.refused_until)
     }
@@ -106,7 +109,7 @@ impl Gateways {
     pub(super) fn routes(&self) -> Vec<Route> {
         let all = self.uplinks.iter();
         let all = all.flat_map(|(gateway, uplink)| uplink.routes(*gateway));
-        let route = |(mut via, advert): (Vec<Public>, Advert)| {
+        let route = |(mut via, advert): (Vec<PublicKey>, Advert)| {
             Some(Route {
                 to: via.pop()?,
                 via,
@@ -122,7 +125,12 @@ impl Gateways {
 }
 
 impl<P: Host> Layer<'_, P> {
-    pub(super) fn use_gateway(&mut self, gateway: Public, is_automatic: bool, cx: &mut Cx<'_, P>) {
+    pub(super) fn use_gateway(
+        &mut self,
+        gateway: PublicKey,
+        is_automatic: bool,
+        cx: &mut Cx<'_, P>,
+    ) {
         if let Some(uplink) = self.state.uplinks.get_mut(&gateway) {
             uplink.is_automatic &= is_automatic;
         } else if gateway != self.mail.identity.key() {
@@ -136,7 +144,7 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    pub(super) fn leave_gateway(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn leave_gateway(&mut self, gateway: PublicKey, cx: &mut Cx<'_, P>) {
         let Some(Uplink { session, .. }) = self.state.uplinks.remove(&gateway) else {
             return;
         };
@@ -144,7 +152,7 @@ impl<P: Host> Layer<'_, P> {
         self.routes_changed(cx);
     }
 
-    pub(super) fn on_gateway_bye(&mut self, gateway: Public, session: u64, cx: &mut Cx<'_, P>) {
+    pub(super) fn on_gateway_bye(&mut self, gateway: PublicKey, session: u64, cx: &mut Cx<'_, P>) {
         let uplink = self.state.uplinks.get(&gateway);
         if uplink.is_some_and(|uplink| uplink.session == session) {
             self.reset_uplink(gateway, cx);
@@ -154,7 +162,7 @@ impl<P: Host> Layer<'_, P> {
     /// Handles an announcement. One that asks for an answer may mean that its sender has restarted.
     pub(crate) fn on_announcement(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         path: Path,
         asks: bool,
         cx: &mut Cx<'_, P>,
@@ -184,7 +192,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Schedules an early keepalive when a frame is sent to a gateway. Keepalives on a slow link,
     /// or in a large group, are too rare to detect its failure in time.
-    pub(super) fn expect_reply(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn expect_reply(&mut self, gateway: PublicKey, cx: &mut Cx<'_, P>) {
         if let Some(uplink) = self.state.uplinks.get_mut(&gateway)
             && let Some(interval) = uplink.link.as_ref().map(|it| uplink.interval(it))
             && (interval > SHORTEST_INTERVAL && uplink.check.is_none())
@@ -196,7 +204,7 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    pub(super) fn check_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn check_uplink(&mut self, gateway: PublicKey, cx: &mut Cx<'_, P>) {
         let is_due = |it: &Uplink| !it.is_waiting && it.check.is_some_and(|at| at <= cx.now());
         if self.state.uplinks.get(&gateway).is_some_and(is_due) {
             self.send_hello(gateway, cx);
@@ -206,7 +214,7 @@ impl<P: Host> Layer<'_, P> {
     /// Pauses the routes through a gateway for as long as it has asked.
     pub(super) fn on_refused(
         &mut self,
-        gateway: Public,
+        gateway: PublicKey,
         (session, echo): (u64, u64),
         wait: Duration,
         cx: &mut Cx<'_, P>,
@@ -226,7 +234,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Handles the timer of a link: a keepalive is due, or the last one has timed out.
-    pub(super) fn keep_alive(&mut self, gateway: Public, number: u64, cx: &mut Cx<'_, P>) {
+    pub(super) fn keep_alive(&mut self, gateway: PublicKey, number: u64, cx: &mut Cx<'_, P>) {
         let uplink = self.state.uplinks.get_mut(&gateway);
         let Some(uplink) = uplink.filter(|uplink| uplink.timer.0 == number) else {
             return;
@@ -247,7 +255,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Sends a hello, and starts its timeout unless one is running.
-    fn send_hello(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+    fn send_hello(&mut self, gateway: PublicKey, cx: &mut Cx<'_, P>) {
         let path = self.with_mail(cx, |mail, cx| mail.direct_path(gateway, cx));
         let Some(uplink) = self.state.uplinks.get_mut(&gateway) else {
             return;
@@ -291,7 +299,7 @@ impl<P: Host> Layer<'_, P> {
 
     pub(super) fn on_update(
         &mut self,
-        gateway: Public,
+        gateway: PublicKey,
         path: Path,
         update: Update,
         cx: &mut Cx<'_, P>,
@@ -361,7 +369,7 @@ impl<P: Host> Layer<'_, P> {
     /// Handles the answer to a hello. Returns whether the link's properties have changed.
     fn on_answer(
         &mut self,
-        gateway: Public,
+        gateway: PublicKey,
         path: Path,
         rtt: Duration,
         cx: &mut Cx<'_, P>,
@@ -385,7 +393,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Forgets a gateway's routes, and generates a new session id.
-    fn reset_uplink(&mut self, gateway: Public, cx: &mut Cx<'_, P>) {
+    fn reset_uplink(&mut self, gateway: PublicKey, cx: &mut Cx<'_, P>) {
         let Some(uplink) = self.state.uplinks.get_mut(&gateway) else {
             return;
         };
@@ -410,7 +418,7 @@ impl<P: Host> Layer<'_, P> {
         let offers = self.best_routes();
         let uplinks = self.state.uplinks.iter();
         let up = uplinks.filter_map(|(gateway, uplink)| uplink.is_up().then_some(*gateway));
-        let up: BTreeSet<Public> = up.collect();
+        let up: BTreeSet<PublicKey> = up.collect();
         self.with_mail(cx, |mail, cx| {
             for (hops, advert) in &offers {
                 mail.offer_route(hops, advert, cx);
@@ -425,10 +433,10 @@ impl<P: Host> Layer<'_, P> {
 
     /// Selects routes for each contact. Every gateway's best comes before any gateway's second, so
     /// one gateway cannot displace the others by advertising low RTTs.
-    fn best_routes(&self) -> BTreeMap<Vec<Public>, Advert> {
-        let mut by_contact = BTreeMap::<Public, Vec<_>>::new();
+    fn best_routes(&self) -> BTreeMap<Vec<PublicKey>, Advert> {
+        let mut by_contact = BTreeMap::<PublicKey, Vec<_>>::new();
         for (gateway, uplink) in &self.state.uplinks {
-            let is_wanted = |hops: &[Public]| self.mail.contacts.has(hops[hops.len() - 1]);
+            let is_wanted = |hops: &[PublicKey]| self.mail.contacts.has(hops[hops.len() - 1]);
             let routes = uplink.routes(*gateway).filter(|(hops, _)| is_wanted(hops));
             let mut routes: Vec<_> = routes.collect();
             routes.sort_by_cached_key(|(_, advert)| advert.rtt);
@@ -453,13 +461,18 @@ impl<P: Host> Layer<'_, P> {
     }
 }
 
-fn set_timer<P: Host>(uplink: &mut Uplink, gateway: Public, delay: Duration, cx: &mut Cx<'_, P>) {
+fn set_timer<P: Host>(
+    uplink: &mut Uplink,
+    gateway: PublicKey,
+    delay: Duration,
+    cx: &mut Cx<'_, P>,
+) {
     uplink.timer = (cx.rng().bits(), delay);
     let timer = Timer::Hello(gateway, uplink.timer.0);
     cx.wake_in(delay, P::timer(timer));
 }
 
-fn record_step<P: Host>(what: &'static str, gateway: Public, cx: &mut Cx<'_, P>) {
+fn record_step<P: Host>(what: &'static str, gateway: PublicKey, cx: &mut Cx<'_, P>) {
     cx.step(OPERATION, |step| {
         step.named(what).with("who", gateway.short())
     });

@@ -22,7 +22,7 @@ use peerglass_core::wire::{FieldReader, FieldValue, WireError, put_bytes_field, 
 
 use crate::frame::Frame;
 use crate::headers::{Headers, Priority};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::labels::{Filter, Label, MAX_TOPIC};
 use crate::mail::routed::Advert;
 
@@ -63,8 +63,8 @@ pub(super) enum Packet {
     },
     /// The member `to` does not acknowledge the list of `from`. Their common neighbours pass it on.
     Unanswered {
-        from: Public,
-        to: Public,
+        from: PublicKey,
+        to: PublicKey,
     },
 }
 
@@ -98,13 +98,13 @@ pub(super) struct Update {
 }
 
 /// Routes by their hops.
-pub(super) type Table = BTreeMap<Vec<Public>, Advert>;
+pub(super) type Table = BTreeMap<Vec<PublicKey>, Advert>;
 
 /// A change to a client's table. A route lists the peers after the gateway, the destination last.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Change {
-    Add(Vec<Public>, Advert),
-    Remove(Vec<Public>),
+    Add(Vec<PublicKey>, Advert),
+    Remove(Vec<PublicKey>),
     /// A signed service record.
     Service(Bytes),
     /// The card of a member of the group.
@@ -115,8 +115,8 @@ pub(super) enum Change {
 /// this hop, and the peers still to come (`ahead`).
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct RoutedFrame {
-    pub(super) behind: Vec<Public>,
-    pub(super) ahead: Vec<Public>,
+    pub(super) behind: Vec<PublicKey>,
+    pub(super) ahead: Vec<PublicKey>,
     pub(super) label: Option<Label>,
     pub(super) priority: Priority,
     /// Whether the frame is of transient publications. Gateways up to 0.1.3 do not pass this on.
@@ -340,17 +340,17 @@ fn decode_filter(bytes: &[u8]) -> Result<Filter, WireError> {
     checked.map_err(|_| WireError::Invalid("a route's allow list is too long or malformed"))
 }
 
-fn put_keys(out: &mut Vec<u8>, field: u32, keys: &[Public]) {
+fn put_keys(out: &mut Vec<u8>, field: u32, keys: &[PublicKey]) {
     if !keys.is_empty() {
         let bytes: Vec<u8> = keys.iter().flat_map(|key| key.to_bytes()).collect();
         put_bytes_field(out, field, &bytes);
     }
 }
 
-fn keys(value: FieldValue<'_>) -> Result<Vec<Public>, WireError> {
+fn keys(value: FieldValue<'_>) -> Result<Vec<PublicKey>, WireError> {
     match value.bytes()?.as_chunks() {
         (keys, []) if keys.len() > MAX_HOPS => Err(TOO_MANY_HOPS),
-        (keys, []) => Ok(keys.iter().copied().map(Public::from_bytes).collect()),
+        (keys, []) => Ok(keys.iter().copied().map(PublicKey::from_bytes).collect()),
         _ => Err(WireError::Invalid("a key in a route is not 32 bytes long")),
     }
 }

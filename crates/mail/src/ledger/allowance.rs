@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use peerglass_core::Time;
 
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The amount of a resource that each contact may use, and that all untrusted peers may use
 /// together. Those are the unknown peers, and the contacts for which neither the application nor a
@@ -60,7 +60,7 @@ impl Allowance {
     }
 
     /// Returns the bucket of a contact, or for `None` that of the pool.
-    pub(super) fn limit(&self, owner: Option<Public>) -> Limit {
+    pub(super) fn limit(&self, owner: Option<PublicKey>) -> Limit {
         let pool = self.strangers.filter(|_| owner.is_none());
         pool.unwrap_or(self.contacts)
     }

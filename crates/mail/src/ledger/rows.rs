@@ -6,7 +6,7 @@
 
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 const VERSION: u64 = 1;
 
@@ -14,7 +14,7 @@ const VERSION: u64 = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Row<'a, const N: usize> {
     pub(crate) name: &'a str,
-    pub(crate) key: Option<Public>,
+    pub(crate) key: Option<PublicKey>,
     pub(crate) data: &'a [u8],
     pub(crate) numbers: [u64; N],
 }
@@ -57,7 +57,7 @@ impl<'a, const N: usize> Row<'a, N> {
             match field {
                 1 => version = value.varint().ok()?,
                 2 => row.name = core::str::from_utf8(value.bytes().ok()?).ok()?,
-                3 => row.key = Some(Public::from_bytes(value.bytes().ok()?.try_into().ok()?)),
+                3 => row.key = Some(PublicKey::from_bytes(value.bytes().ok()?.try_into().ok()?)),
                 4 => row.data = value.bytes().ok()?,
                 5 if count < N => {
                     row.numbers[count] = value.varint().ok()?;

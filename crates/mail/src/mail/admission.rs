@@ -19,14 +19,14 @@ use crate::config::Config;
 use crate::envelope::Id;
 use crate::headers::Headers;
 use crate::interface::{Draft, Tag, Unsent};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::sample::Sample;
 
 /// A message that is not in the outbox yet.
 #[derive(Clone, Debug)]
 pub struct Outgoing {
     tag: Tag,
-    pub(crate) to: Public,
+    pub(crate) to: PublicKey,
     pub(crate) draft: Draft,
     headers: Headers,
 }
@@ -34,7 +34,7 @@ pub struct Outgoing {
 impl Outgoing {
     /// Creates a send. `tag` is returned in the `Queued` or `Refused` event that completes it.
     #[must_use]
-    pub const fn new(tag: Tag, to: Public, draft: Draft, headers: Headers) -> Self {
+    pub const fn new(tag: Tag, to: PublicKey, draft: Draft, headers: Headers) -> Self {
         Self {
             tag,
             to,
@@ -57,11 +57,11 @@ struct Waiting {
 /// The waiting sends by receiver and ticket, and their indexes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Admission {
-    sends: BTreeMap<(Public, Tag), Waiting>,
+    sends: BTreeMap<(PublicKey, Tag), Waiting>,
     /// The first ticket of each receiver.
-    heads: BTreeSet<(Tag, Public)>,
-    ids: BTreeSet<(Public, Id, Tag)>,
-    deadlines: BTreeSet<(Time, Public, Tag)>,
+    heads: BTreeSet<(Tag, PublicKey)>,
+    ids: BTreeSet<(PublicKey, Id, Tag)>,
+    deadlines: BTreeSet<(Time, PublicKey, Tag)>,
     /// The deadlines of the pending timers. Timers cannot be cancelled, so sends share them.
     timers: BTreeSet<Time>,
 }
@@ -77,7 +77,7 @@ impl Admission {
         self.sends.is_empty()
     }
 
-    pub(crate) fn has_any(&self, to: Public) -> bool {
+    pub(crate) fn has_any(&self, to: PublicKey) -> bool {
         self.head(to).is_some()
     }
 
@@ -88,12 +88,12 @@ impl Admission {
         (is_earliest && self.timers.insert(deadline)).then_some(deadline)
     }
 
-    fn head(&self, to: Public) -> Option<(Tag, Public)> {
+    fn head(&self, to: PublicKey) -> Option<(Tag, PublicKey)> {
         let (&(_, ticket), _) = self.sends.range((to, 0)..=(to, Tag::MAX)).next()?;
         Some((ticket, to))
     }
 
-    fn first_with_id(&self, to: Public, id: Id) -> Option<Tag> {
+    fn first_with_id(&self, to: PublicKey, id: Id) -> Option<Tag> {
         Some(self.ids.range((to, id, 0)..=(to, id, Tag::MAX)).next()?.2)
     }
 
@@ -110,7 +110,7 @@ impl Admission {
         self.heads.extend(self.head(to));
     }
 
-    fn remove(&mut self, to: Public, ticket: Tag) -> Option<Waiting> {
+    fn remove(&mut self, to: PublicKey, ticket: Tag) -> Option<Waiting> {
         let waiting = self.sends.remove(&(to, ticket))?;
         if self.heads.remove(&(ticket, to)) {
             self.heads.extend(self.head(to));
@@ -154,7 +154,7 @@ impl Mail {
         }
     }
 
-    pub(crate) fn stop_waiting(&mut self, to: Public, ticket: Tag, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn stop_waiting(&mut self, to: PublicKey, ticket: Tag, cx: &mut Cx<'_, Self>) {
         if let Some(Waiting { send, why, .. }) = self.admission.remove(to, ticket) {
             self.refuse_draft(send.tag, why, cx);
         }
@@ -170,7 +170,7 @@ impl Mail {
     }
 
     /// Refuses the sends to a contact that was removed.
-    pub(super) fn refuse_sends(&mut self, to: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn refuse_sends(&mut self, to: PublicKey, cx: &mut Cx<'_, Self>) {
         while let Some((ticket, _)) = self.admission.head(to)
             && let Some(Waiting { send, .. }) = self.admission.remove(to, ticket)
         {
@@ -193,7 +193,7 @@ impl Mail {
     }
 
     /// Ends the waits of the sends that repeat a message in the outbox, and so need no room.
-    fn admit_repeats(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
+    fn admit_repeats(&mut self, to: PublicKey, id: Id, cx: &mut Cx<'_, Self>) {
         while let Some(ticket) = self.admission.first_with_id(to, id)
             && let Some(Waiting { send, .. }) = self.admission.remove(to, ticket)
         {
@@ -202,9 +202,9 @@ impl Mail {
     }
 
     /// Returns the receiver and ticket of a send whose wait is over.
-    pub(crate) fn next_admitted(&self, config: &Config) -> Option<(Public, Tag)> {
+    pub(crate) fn next_admitted(&self, config: &Config) -> Option<(PublicKey, Tag)> {
         let first = self.first_waiting(config)?;
-        let is_over = |head @ &(ticket, to): &(Tag, Public)| {
+        let is_over = |head @ &(ticket, to): &(Tag, PublicKey)| {
             let draft = &self.admission.sends[&(to, ticket)].send.draft;
             let is_full = matches!(self.check(to, draft, config), Err(Unsent::Full { .. }));
             !is_full && (*head == first || self.is_within_share(to, 1, draft.length(), config))
@@ -216,7 +216,7 @@ impl Mail {
     /// Like `check`, but also refuses a message that would take the room an earlier send waits for.
     pub(super) fn check_admission(
         &self,
-        to: Public,
+        to: PublicKey,
         draft: &Draft,
         config: &Config,
     ) -> Result<(), Unsent> {
@@ -232,7 +232,7 @@ impl Mail {
     /// Returns whether `count` new messages of `bytes` in all need not yield to a waiting send.
     pub(super) fn may_bypass_waiting(
         &self,
-        to: Public,
+        to: PublicKey,
         count: usize,
         bytes: usize,
         config: &Config,
@@ -245,7 +245,7 @@ impl Mail {
     /// responsive contact with an empty queue may take one message up to the outbox's size.
     pub(super) fn is_within_share(
         &self,
-        to: Public,
+        to: PublicKey,
         count: usize,
         bytes: usize,
         config: &Config,
@@ -268,7 +268,7 @@ impl Mail {
 
     /// Returns the earliest send whose receiver is below its own limit. The outbox has room for
     /// only `all / each` receivers at that limit, so the search is short.
-    pub(super) fn first_waiting(&self, config: &Config) -> Option<(Tag, Public)> {
+    pub(super) fn first_waiting(&self, config: &Config) -> Option<(Tag, PublicKey)> {
         let has_room = |to| self.has_room_in_queue(to, 1, config);
         self.admission
             .heads
@@ -306,7 +306,7 @@ pub(super) mod tests {
     use crate::{Command, endpoint, flow};
 
     /// Leaves one byte of room, with a message to `to`.
-    pub(in crate::mail) fn fill(host: &mut Machine, to: Public) {
+    pub(in crate::mail) fn fill(host: &mut Machine, to: PublicKey) {
         host.config.room = 5;
         let tag = 0;
         let draft = draft();
@@ -314,7 +314,7 @@ pub(super) mod tests {
     }
 
     /// Starts a send, and asserts that it waits.
-    pub(in crate::mail) fn wait(host: &mut Machine, to: Public, ticket: Tag) {
+    pub(in crate::mail) fn wait(host: &mut Machine, to: PublicKey, ticket: Tag) {
         let message = Box::new(Outgoing::new(ticket, to, draft(), Headers::default()));
         let timeout = Some(DAY);
         let send = flow::Command::Send {

@@ -7,7 +7,7 @@ use peerglass_core::{Cx, Protocol, Time};
 use super::Mail;
 use super::holding::hold_id;
 use crate::envelope::{Envelope, Id, Item, Kind, Refusal};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::ledger::{HELD, Payer};
 
 /// Maximum size of an envelope that only acknowledges a forwarded message: a card, and one id.
@@ -21,7 +21,7 @@ pub(crate) const FREE_COPIES: u8 = 4;
 impl Mail {
     /// Returns the payer for a key. A peer that `Strangers::Welcome` has added still counts as
     /// untrusted, because keys cost nothing.
-    pub(crate) fn payer(&self, key: Public) -> Payer {
+    pub(crate) fn payer(&self, key: PublicKey) -> Payer {
         let is_untrusted = self
             .contacts
             .get(key)
@@ -35,7 +35,7 @@ impl Mail {
     /// without an allowance is free.
     pub(crate) fn charge(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         resource: &str,
         amount: u64,
         cx: &mut Cx<'_, impl Protocol>,
@@ -51,7 +51,7 @@ impl Mail {
     /// Charges like [`crate::ledger::Ledger::charge`], unless `key` was charged before.
     pub(crate) fn charge_once(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         (resource, amount): (&str, u64),
         key: &[u8],
         cx: &mut Cx<'_, Self>,
@@ -80,8 +80,8 @@ impl Mail {
     /// message with the same id.
     pub(crate) fn charge_holding(
         &mut self,
-        from: Public,
-        (id, to): (Id, Public),
+        from: PublicKey,
+        (id, to): (Id, PublicKey),
         length: usize,
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), Refusal> {
@@ -117,8 +117,8 @@ impl Mail {
     /// message is rewarded only once.
     pub(super) fn reward_courier(
         &mut self,
-        friend: Public,
-        receiver: Public,
+        friend: PublicKey,
+        receiver: PublicKey,
         envelope: &Envelope,
         cx: &mut Cx<'_, Self>,
     ) {
@@ -133,7 +133,7 @@ impl Mail {
 
     /// Rewards `peer` for work that an acknowledgement has proved. Untrusted peers earn nothing, so
     /// that many keys gain no more than one.
-    pub(crate) fn reward(&mut self, peer: Public, resource: &str, amount: u64, now: Time) {
+    pub(crate) fn reward(&mut self, peer: PublicKey, resource: &str, amount: u64, now: Time) {
         if !self.payer(peer).is_untrusted {
             self.ledger.reward(peer, resource, amount, now);
         }

@@ -20,7 +20,7 @@ use crate::config::Config;
 use crate::envelope::{Id, Sequence};
 use crate::flight::Flight;
 use crate::headers::Lane;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::member::LastSeen;
 use crate::outbox::QueueKey;
 use crate::paths::{Path, Paths, is_route};
@@ -298,10 +298,10 @@ struct Stranger {
 /// All contacts, and the recently seen unknown peers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Contacts {
-    pub(super) known: BTreeMap<Public, ContactState>,
+    pub(super) known: BTreeMap<PublicKey, ContactState>,
     /// The friends, and at least the contacts that are online or have work pending. Per-message
     /// scans cover only these, so that contacts which have left cost no time.
-    active: BTreeSet<Public>,
+    active: BTreeSet<PublicKey>,
     /// The row number of the next new contact.
     next: u64,
     /// The number of times that any contact's card was replaced.
@@ -310,9 +310,9 @@ pub(crate) struct Contacts {
     counted_until: Time,
     uptime: Duration,
     /// The unknown peers that were reported to the application.
-    strangers: BTreeMap<Public, Stranger>,
+    strangers: BTreeMap<PublicKey, Stranger>,
     /// The keys of `strangers`, in eviction order.
-    order: VecDeque<Public>,
+    order: VecDeque<PublicKey>,
 }
 
 impl Contacts {
@@ -329,45 +329,45 @@ impl Contacts {
         contacts
     }
 
-    pub(crate) fn get(&self, peer: Public) -> Option<&ContactState> {
+    pub(crate) fn get(&self, peer: PublicKey) -> Option<&ContactState> {
         self.known.get(&peer)
     }
 
-    pub(crate) fn has(&self, peer: Public) -> bool {
+    pub(crate) fn has(&self, peer: PublicKey) -> bool {
         self.known.contains_key(&peer)
     }
 
     /// Returns whether a peer is a contact, and in a group neither a former nor an expired member.
-    pub(crate) fn is_current(&self, peer: Public) -> bool {
+    pub(crate) fn is_current(&self, peer: PublicKey) -> bool {
         self.get(peer)
             .is_some_and(|contact| !contact.is_former_member && !contact.is_expired)
     }
 
     /// Returns a contact's name for a warning, with the key that `remove` takes.
-    pub(crate) fn describe(&self, peer: Public) -> String {
+    pub(crate) fn describe(&self, peer: PublicKey) -> String {
         match self.get(peer).map_or("", |contact| &contact.card.name) {
             "" => peer.to_string(),
             name => format!("{name:?} ({peer})"),
         }
     }
 
-    pub(crate) fn is_expired(&self, peer: Public) -> bool {
+    pub(crate) fn is_expired(&self, peer: PublicKey) -> bool {
         self.get(peer).is_some_and(|contact| contact.is_expired)
     }
 
-    pub(crate) fn is_friend(&self, peer: Public) -> bool {
+    pub(crate) fn is_friend(&self, peer: PublicKey) -> bool {
         self.get(peer).is_some_and(|contact| contact.is_friend)
     }
 
-    pub(crate) fn set_subscriber(&mut self, peer: Public, is_subscriber: bool) {
+    pub(crate) fn set_subscriber(&mut self, peer: PublicKey, is_subscriber: bool) {
         (self.known.entry(peer)).and_modify(|contact| contact.is_subscriber = is_subscriber);
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (Public, &ContactState)> {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (PublicKey, &ContactState)> {
         self.known.iter().map(|(peer, contact)| (*peer, contact))
     }
 
-    pub(super) fn set_former(&mut self, peer: Public, is_former: bool, cx: &mut Cx<'_, Mail>) {
+    pub(super) fn set_former(&mut self, peer: PublicKey, is_former: bool, cx: &mut Cx<'_, Mail>) {
         if let Some(contact) = self.known.get_mut(&peer)
             && core::mem::replace(&mut contact.is_former_member, is_former) != is_former
         {
@@ -385,30 +385,30 @@ impl Contacts {
     }
 
     /// Returns the keys of the contacts that pass a test, in order.
-    pub(crate) fn select(&self, test: impl Fn(&ContactState) -> bool) -> Vec<Public> {
+    pub(crate) fn select(&self, test: impl Fn(&ContactState) -> bool) -> Vec<PublicKey> {
         let selected = self.known.iter().filter(|(_, contact)| test(contact));
         selected.map(|(peer, _)| *peer).collect()
     }
 
     /// Returns an unknown peer that has sent more than its card.
-    pub(crate) fn unknown_sender(&self) -> Option<Public> {
+    pub(crate) fn unknown_sender(&self) -> Option<PublicKey> {
         let mut strangers = self.strangers.iter();
         strangers.find_map(|(peer, it)| it.has_sent_message.then_some(*peer))
     }
 
-    pub(crate) fn paths_mut(&mut self, peer: Public) -> Option<&mut Paths> {
+    pub(crate) fn paths_mut(&mut self, peer: PublicKey) -> Option<&mut Paths> {
         Some(&mut self.get_mut(peer)?.paths)
     }
 
     #[cfg(test)]
-    pub(crate) fn set_untrusted(&mut self, peer: Public, is_untrusted: bool) {
+    pub(crate) fn set_untrusted(&mut self, peer: PublicKey, is_untrusted: bool) {
         self.get_mut(peer).unwrap().provenance = match is_untrusted {
             true => Provenance::AutoAdded,
             false => Provenance::Explicit,
         };
     }
 
-    pub(super) fn get_mut(&mut self, peer: Public) -> Option<&mut ContactState> {
+    pub(super) fn get_mut(&mut self, peer: PublicKey) -> Option<&mut ContactState> {
         let contact = self.known.get_mut(&peer)?;
         if !core::mem::replace(&mut contact.is_active, true) {
             self.active.insert(peer);
@@ -416,20 +416,20 @@ impl Contacts {
         Some(contact)
     }
 
-    fn active(&self) -> impl Iterator<Item = (Public, &ContactState)> {
+    fn active(&self) -> impl Iterator<Item = (PublicKey, &ContactState)> {
         self.active
             .iter()
             .filter_map(|peer| Some((*peer, self.get(*peer)?)))
     }
 
     /// Like [`Self::select`], for a test that only active contacts can pass.
-    pub(super) fn select_active(&self, test: impl Fn(&ContactState) -> bool) -> Vec<Public> {
+    pub(super) fn select_active(&self, test: impl Fn(&ContactState) -> bool) -> Vec<PublicKey> {
         let selected = self.active().filter(|(_, contact)| test(contact));
         selected.map(|(peer, _)| peer).collect()
     }
 
     /// Returns the receiver and the id of the flight with this envelope number.
-    pub(super) fn find_flight(&self, envelope_id: u64) -> Option<(Public, Id)> {
+    pub(super) fn find_flight(&self, envelope_id: u64) -> Option<(PublicKey, Id)> {
         self.active().find_map(|(peer, contact)| {
             let (id, _) = contact
                 .flights
@@ -463,7 +463,7 @@ impl Contacts {
     }
 
     /// Records an unknown peer. Returns true if it is new, or has sent its first message.
-    fn record_stranger(&mut self, peer: Public, now: Stranger) -> bool {
+    fn record_stranger(&mut self, peer: PublicKey, now: Stranger) -> bool {
         let before = self.strangers.get(&peer).copied();
         let merged = before.map_or(now, |before| Stranger {
             has_sent_message: before.has_sent_message || now.has_sent_message,
@@ -483,7 +483,7 @@ impl Contacts {
     }
 
     /// Learns the paths on a contact's card.
-    pub(super) fn learn_card_paths(&mut self, peer: Public, cx: &mut Cx<'_, Mail>) {
+    pub(super) fn learn_card_paths(&mut self, peer: PublicKey, cx: &mut Cx<'_, Mail>) {
         if let Some(contact) = self.known.get_mut(&peer) {
             let found = contact.listed_paths(cx.config());
             found.into_iter().for_each(|path| contact.paths.learn(path));
@@ -494,7 +494,7 @@ impl Contacts {
     /// knows this peer's plain address already.
     pub(super) fn note_authenticated_path(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         path: Path,
         cx: &mut Cx<'_, Mail>,
     ) {
@@ -510,7 +510,7 @@ impl Contacts {
     pub(super) fn flight_by_envelope(
         &mut self,
         envelope_id: u64,
-    ) -> Option<(Public, Id, &mut Flight)> {
+    ) -> Option<(PublicKey, Id, &mut Flight)> {
         let (peer, id) = self.find_flight(envelope_id)?;
         Some((peer, id, self.get_mut(peer)?.flights.get_mut(&id)?))
     }

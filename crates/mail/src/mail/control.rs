@@ -10,13 +10,13 @@ use super::Mail;
 use super::pacer::TrafficClass;
 use crate::envelope::{Channel, Item};
 use crate::headers::Priority;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::Path;
 
 /// A control item from a contact.
 #[derive(Clone, Debug)]
 pub(crate) struct Control {
-    pub(crate) from: Public,
+    pub(crate) from: PublicKey,
     /// The path it arrived on, or `None` if a friend forwarded it.
     pub(crate) path: Option<Path>,
     pub(crate) channel: Channel,
@@ -28,7 +28,7 @@ impl Mail {
     /// one. False if there is no path, or no room in the queue of a slow transport.
     pub(crate) fn send_control(
         &mut self,
-        to: Public,
+        to: PublicKey,
         channel: Channel,
         body: Bytes,
         is_private: bool,
@@ -45,7 +45,7 @@ impl Mail {
     /// Sends a control item by `path`. False if the queue of a slow transport has no room.
     pub(crate) fn send_control_on(
         &mut self,
-        to: Public,
+        to: PublicKey,
         channel: Channel,
         body: Bytes,
         path: Path,

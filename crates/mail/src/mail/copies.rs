@@ -13,7 +13,7 @@ use crate::envelope::Id;
 use crate::flight::Content;
 use crate::headers::Headers;
 use crate::interface::{Draft, Letter, State};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::outbox::Bodies;
 use crate::paging::{Body, BodyLocation};
 
@@ -31,7 +31,7 @@ const SLOW_READER_WINDOW: usize = 8 << 10;
 #[derive(Debug, Default)]
 pub(crate) struct Reserved {
     /// The number of copies for each receiver.
-    each: BTreeMap<Public, usize>,
+    each: BTreeMap<PublicKey, usize>,
     /// The number of copies that go to contacts.
     outgoing: usize,
 }
@@ -41,7 +41,7 @@ impl Mail {
     /// if the copy does not fit.
     pub(crate) fn reserve(
         &self,
-        to: Public,
+        to: PublicKey,
         length: usize,
         reserved: &mut Reserved,
         config: &Config,
@@ -67,7 +67,7 @@ impl Mail {
 
     /// Returns whether a contact's own limit allows `count` more messages. What this peer holds for
     /// it as a friend does not count, or others could make this peer's publications fail.
-    pub(crate) fn has_room_in_queue(&self, to: Public, count: usize, config: &Config) -> bool {
+    pub(crate) fn has_room_in_queue(&self, to: PublicKey, count: usize, config: &Config) -> bool {
         self.contacts.get(to).is_none_or(|contact| {
             let excess = (contact.open.len() + count).saturating_sub(config.each);
             let held = contact
@@ -85,7 +85,7 @@ impl Mail {
     }
 
     /// Returns whether there is room for one copy.
-    pub(crate) fn has_room(&self, to: Public, length: usize, config: &Config) -> bool {
+    pub(crate) fn has_room(&self, to: PublicKey, length: usize, config: &Config) -> bool {
         self.reserve(to, length, &mut Reserved::default(), config)
     }
 
@@ -102,7 +102,7 @@ impl Mail {
     }
 
     /// Returns the id for a copy without an idempotency key.
-    pub(crate) fn next_copy_id(&mut self, to: Public, is_private: bool, rng: &mut Rng) -> Id {
+    pub(crate) fn next_copy_id(&mut self, to: PublicKey, is_private: bool, rng: &mut Rng) -> Id {
         let ids = self.contacts.get_mut(to).map(|it| &mut it.message_ids);
         ids.unwrap_or(&mut self.local_ids).next(is_private, rng)
     }
@@ -126,12 +126,12 @@ impl Mail {
     }
 
     /// Returns the number of a message, if it is in the inbox.
-    pub(crate) fn find_unaccepted(&self, from: Public, id: Id) -> Option<u64> {
+    pub(crate) fn find_unaccepted(&self, from: PublicKey, id: Id) -> Option<u64> {
         self.inbox.find(from, id)
     }
 
     /// Returns whether an undelivered copy for a contact may take a plain transport.
-    pub(crate) fn has_plain_copies(&self, to: Public) -> bool {
+    pub(crate) fn has_plain_copies(&self, to: PublicKey) -> bool {
         let mut copies = self.waiting_copies(to);
         copies.any(|(number, _)| self.outbox.get(number).is_some_and(|it| !it.is_private))
     }
@@ -140,7 +140,7 @@ impl Mail {
     /// `draft` has an id, `id` must equal it.
     pub(crate) fn send_copy(
         &mut self,
-        to: Public,
+        to: PublicKey,
         id: Id,
         draft: Draft,
         headers: Headers,
@@ -172,7 +172,7 @@ impl Mail {
     }
 
     /// Returns the number and the subscription of each undelivered copy for a contact, except jobs.
-    pub(crate) fn waiting_copies(&self, to: Public) -> impl Iterator<Item = (u64, u64)> {
+    pub(crate) fn waiting_copies(&self, to: PublicKey) -> impl Iterator<Item = (u64, u64)> {
         let open = self.contacts.get(to).into_iter().flat_map(|it| &it.open);
         open.filter_map(|&(_, number)| {
             let headers = &self.outbox.get(number)?.headers;
@@ -180,7 +180,8 @@ impl Mail {
         })
     }
 
-    /// Returns the number of this peer's undelivered messages, if all are copies for expired members.
+    /// Returns the number of this peer's undelivered messages, if all are copies for expired
+    /// members.
     pub(crate) fn only_expired_copies(&self) -> Option<usize> {
         let own = self.outbox.own();
         let members = self.contacts.iter().take_while(|_| self.is_in_group());
@@ -210,12 +211,12 @@ impl Mail {
     }
 
     /// Returns the time for dialling a contact and exchanging lists of subscriptions.
-    pub(crate) fn exchange_timeout(&self, peer: Public, config: &Config) -> Duration {
+    pub(crate) fn exchange_timeout(&self, peer: PublicKey, config: &Config) -> Duration {
         self.round_trips(peer, config).max(MIN_TIMEOUT)
     }
 
     /// Returns the time of four round trips on the slowest path to a contact, within a limit.
-    pub(crate) fn round_trips(&self, peer: Public, config: &Config) -> Duration {
+    pub(crate) fn round_trips(&self, peer: PublicKey, config: &Config) -> Duration {
         let paths = self
             .contacts
             .get(peer)
@@ -228,7 +229,7 @@ impl Mail {
     }
 
     /// Returns the time in which a contact that is online answers on any of its open paths.
-    pub(crate) fn answer_time(&self, peer: Public, config: &Config) -> Duration {
+    pub(crate) fn answer_time(&self, peer: PublicKey, config: &Config) -> Duration {
         let Some(paths) = self.contacts.get(peer).map(|it| &it.paths) else {
             return Duration::ZERO;
         };
@@ -250,7 +251,7 @@ impl Mail {
     }
 
     /// Returns the unread bytes of transient publications at which a contact's reader is behind.
-    pub(crate) fn reader_window(&self, peer: Public, config: &Config) -> usize {
+    pub(crate) fn reader_window(&self, peer: PublicKey, config: &Config) -> usize {
         let Some(contact) = self.contacts.get(peer) else {
             return MAX_READER_WINDOW;
         };
@@ -267,7 +268,12 @@ impl Mail {
     }
 
     /// Looks for another path to a contact that does not answer control items.
-    pub(crate) fn fail_over_path(&mut self, peer: Public, is_private: bool, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn fail_over_path(
+        &mut self,
+        peer: PublicKey,
+        is_private: bool,
+        cx: &mut Cx<'_, Self>,
+    ) {
         if let Some(contact) = self.contacts.get_mut(peer).filter(|_| !is_private)
             && let Some(path) = contact.paths.chosen()
         {
@@ -279,7 +285,7 @@ impl Mail {
 
     pub(crate) fn search_if_silent(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         is_private: bool,
         cx: &mut Cx<'_, Self>,
     ) {
@@ -288,7 +294,7 @@ impl Mail {
         }
     }
 
-    pub(crate) fn is_silent(&self, peer: Public) -> bool {
+    pub(crate) fn is_silent(&self, peer: PublicKey) -> bool {
         self.contacts.get(peer).is_some_and(|it| it.is_silent())
     }
 }

@@ -15,7 +15,7 @@ use crate::config::Strangers;
 use crate::envelope::{Envelope, Id, Item, Kind};
 use crate::flight::Content;
 use crate::headers::Headers;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::outbox::QueueKey;
 use crate::paths::Path;
 
@@ -29,7 +29,7 @@ impl Mail {
     }
 
     /// Returns the message that takes the spare slot.
-    pub(super) fn next_for_spare_slot(&self, peer: Public) -> Option<QueueKey> {
+    pub(super) fn next_for_spare_slot(&self, peer: PublicKey) -> Option<QueueKey> {
         let contact = self.contacts.get(peer)?;
         if self.outbox.held() == 0 || !self.has_spare_slot(contact) {
             return None;
@@ -50,7 +50,7 @@ impl Mail {
     /// Handles an envelope from a peer that is not a contact. Only forwarded messages are accepted.
     pub(super) fn on_stranger_envelope(
         &mut self,
-        (peer, card): (Public, Option<Card>),
+        (peer, card): (PublicKey, Option<Card>),
         path: Option<Path>,
         items: Vec<Item>,
         cx: &mut Cx<'_, Self>,
@@ -79,7 +79,7 @@ impl Mail {
     /// unknown peers replies only if the envelope is from a contact.
     fn on_forwarded(
         &mut self,
-        courier: Public,
+        courier: PublicKey,
         id: Id,
         body: &[u8],
         cx: &mut Cx<'_, Self>,

@@ -73,9 +73,9 @@ impl Mail {
 mod tests {
     use super::*;
     use crate::credits::tests::machine::Machine;
-    use crate::{Command, Event, Id, Public, endpoint};
+    use crate::{Command, Event, Id, PublicKey, endpoint};
 
-    fn queue(host: &mut Machine, to: Public, key: Option<&str>) -> Id {
+    fn queue(host: &mut Machine, to: PublicKey, key: Option<&str>) -> Id {
         let draft = crate::Draft {
             key: key.map(str::to_owned),
             ..Default::default()
@@ -88,7 +88,7 @@ mod tests {
     }
 
     /// Sends a message, cancels it, and returns its id.
-    fn finish(host: &mut Machine, to: Public, key: Option<&str>) -> Id {
+    fn finish(host: &mut Machine, to: PublicKey, key: Option<&str>) -> Id {
         let id = queue(host, to, key);
         host.command(Command::Cancel { to, id }.into());
         id

@@ -21,7 +21,7 @@ use crate::envelope::{Envelope, Id, Item, Kind, Refusal};
 use crate::flight::Content;
 use crate::headers::Priority;
 use crate::interface::State;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::outbox::{Attributes, Draft};
 use crate::paths::Constraints;
 use crate::seal::{is_sealed_for, sealed_len};
@@ -35,8 +35,8 @@ impl Mail {
     /// Handles a request to hold the envelope `body` for `to`.
     pub(super) fn hold(
         &mut self,
-        from: Public,
-        (id, to): (Id, Option<Public>),
+        from: PublicKey,
+        (id, to): (Id, Option<PublicKey>),
         left: Duration,
         (body, priority): (Bytes, Priority),
         cx: &mut Cx<'_, Self>,
@@ -106,7 +106,7 @@ impl Mail {
     }
 
     /// Returns the id of the message that forwards the envelope of request `id`.
-    fn forward_id(&self, from: Public, id: Id, to: Public) -> Id {
+    fn forward_id(&self, from: PublicKey, id: Id, to: PublicKey) -> Id {
         // Version 0.1.1 derived this id, and the envelopes that it has stored keep it.
         let earlier = self.outbox.by_id(to, id.xor(&from.to_bytes()));
         match earlier {
@@ -118,7 +118,7 @@ impl Mail {
 
     /// Returns whether this peer relays from `from` to `to`. A receiver that is not a friend may
     /// still send back acknowledgements.
-    fn may_hold(&self, from: Public, to: Public, length: usize) -> bool {
+    fn may_hold(&self, from: PublicKey, to: PublicKey, length: usize) -> bool {
         let is_friend = self.contacts.is_friend(from) || self.is_in_group();
         let is_reply = || length <= sealed_len(OVERHEAD) && self.outbox.has_forwarded(to, from);
         self.contacts.has(to) && (is_friend || is_reply())
@@ -126,7 +126,7 @@ impl Mail {
 
     /// Sends the card of `owner` to a contact who encrypts for another key. Two peers that
     /// communicate only through a friend never receive each other's announcements.
-    pub(super) fn forward_card(&mut self, owner: Public, to: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn forward_card(&mut self, owner: PublicKey, to: PublicKey, cx: &mut Cx<'_, Self>) {
         if let Some(path) = self.path_to(to, Constraints::default(), cx)
             && let Some(owner) = self.contacts.get(owner)
         {
@@ -138,7 +138,7 @@ impl Mail {
     /// Defers a forwarded envelope that its receiver cannot accept yet, so that it blocks no
     /// others. The envelope is first retransmitted once, because many applications add an unknown
     /// sender as a contact immediately.
-    pub(super) fn defer(&mut self, peer: Public, id: Id) {
+    pub(super) fn defer(&mut self, peer: PublicKey, id: Id) {
         if let Some(contact) = self.contacts.get_mut(peer)
             && let Some(flight) = contact.flights.get(&id).filter(|flight| !flight.is_first)
             && let Content::Draft(number) = flight.content
@@ -149,7 +149,7 @@ impl Mail {
     }
 
     /// Requeues some of the forwarded envelopes that a contact could not accept earlier.
-    pub(super) fn resume_deferred(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn resume_deferred(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let contact = self.contacts.get_mut(peer);
         let Some(contact) = contact.filter(|contact| !contact.deferred.is_empty()) else {
             return;
@@ -165,7 +165,7 @@ impl Mail {
     /// cannot be accepted yet, because its sender is not a contact or the inbox is full.
     pub(super) fn open_held(
         &mut self,
-        friend: Public,
+        friend: PublicKey,
         id: Id,
         body: &[u8],
         cx: &mut Cx<'_, Self>,
@@ -211,7 +211,7 @@ mod tests {
     use crate::{Command, interface};
 
     /// Returns a holder, its friend and its contact.
-    fn holder() -> (Machine, Public, Public) {
+    fn holder() -> (Machine, PublicKey, PublicKey) {
         let (mut host, receiver) = Machine::pair();
         let friend = Machine::new(3);
         let card = friend.endpoint.mail.card().clone();
@@ -220,7 +220,7 @@ mod tests {
         (host, friend.key(), receiver.key())
     }
 
-    fn hold(host: &mut Machine, from: Public, id: Id, to: Public) -> Result<(), Refusal> {
+    fn hold(host: &mut Machine, from: PublicKey, id: Id, to: PublicKey) -> Result<(), Refusal> {
         let hold = |mail: &mut Mail, cx: &mut Cx<'_, Mail>| {
             mail.hold(from, (id, Some(to)), DAY, Default::default(), cx)
         };

@@ -29,7 +29,7 @@ use super::contacts::ContactState;
 use crate::envelope::{Id, Item, Kind, Refusal};
 use crate::flight::LARGE;
 use crate::interface::State;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::outbox::{Attributes, Draft, QueueKey};
 
 /// The maximum number of pending hold requests per friend.
@@ -63,7 +63,7 @@ impl Backoff {
 
 /// Returns the id of the message that asks `friend` to hold, for `to`, the acknowledgement of the
 /// forwarded message `id`. The function is its own inverse, by which the friend recovers `id`.
-pub(super) fn hold_id(friend: Public, to: Public, id: Id) -> Id {
+pub(super) fn hold_id(friend: PublicKey, to: PublicKey, id: Id) -> Id {
     let id = id.xor(&friend.to_bytes()[..16]);
     id.xor(&to.to_bytes()[16..])
 }
@@ -78,7 +78,7 @@ impl Mail {
 
     /// Asks each friend that is online to hold the next messages for `peer` that it has not been
     /// asked for yet.
-    pub(super) fn request_holds(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn request_holds(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(peer, cx) {
             let is_new = |draft: &Draft| self.outbox.hold_request(friend, draft).is_none();
             let new = self.holdable(peer).filter(|(_, draft)| is_new(draft));
@@ -92,7 +92,7 @@ impl Mail {
     }
 
     /// Counts an announcement, and repeats the requests for `peer` if the backoff is over.
-    pub(super) fn repeat_holds_if_due(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn repeat_holds_if_due(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         if self
             .contacts
             .get(peer)
@@ -109,7 +109,7 @@ impl Mail {
 
     /// Repeats the hold requests for the oldest messages to `peer`. Those that a friend refused as
     /// full go first.
-    fn repeat_holds(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    fn repeat_holds(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(peer, cx) {
             let had_no_room = |(_, draft): &(QueueKey, &Draft)| {
                 let request = self.outbox.hold_request(friend, draft);
@@ -131,7 +131,7 @@ impl Mail {
     }
 
     /// Forgets all requests to hold messages for `peer`, so that each is made again.
-    pub(super) fn reset_holds(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn reset_holds(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let ids: Vec<Id> = self.holdable(peer).map(|(_, draft)| draft.id).collect();
         for id in ids {
             self.cancel_holds(peer, id, cx);
@@ -149,7 +149,7 @@ impl Mail {
     }
 
     /// Returns the friends that are online, if `peer` is away and has undelivered messages.
-    fn friends_for(&self, peer: Public, cx: &Cx<'_, Self>) -> Vec<Public> {
+    fn friends_for(&self, peer: PublicKey, cx: &Cx<'_, Self>) -> Vec<PublicKey> {
         if !self
             .contacts
             .get(peer)
@@ -163,20 +163,20 @@ impl Mail {
     }
 
     /// Returns the waiting messages for a contact, in order.
-    fn waiting_for(&self, peer: Public) -> impl Iterator<Item = (QueueKey, &Draft)> {
+    fn waiting_for(&self, peer: PublicKey) -> impl Iterator<Item = (QueueKey, &Draft)> {
         let open = self.contacts.get(peer).into_iter();
         let open = open.flat_map(|contact| &contact.open);
         open.filter_map(|queue_key| Some((*queue_key, self.outbox.get(queue_key.1)?)))
     }
 
     /// Returns the open messages that a friend may hold: this peer's own, unless they are private.
-    fn holdable(&self, peer: Public) -> impl Iterator<Item = (QueueKey, &Draft)> {
+    fn holdable(&self, peer: PublicKey) -> impl Iterator<Item = (QueueKey, &Draft)> {
         let waiting = self.waiting_for(peer);
         waiting.filter(|(_, draft)| draft.kind == Kind::Own && !draft.is_private)
     }
 
     /// Returns how many more requests may be pending at a friend. Each is a copy in the outbox.
-    fn free_hold_slots(&self, friend: Public) -> usize {
+    fn free_hold_slots(&self, friend: PublicKey) -> usize {
         let waiting = self.waiting_for(friend);
         let pending = waiting.filter(|(_, draft)| draft.kind == Kind::Hold);
         MAX_PENDING_HOLDS.saturating_sub(pending.count())
@@ -184,8 +184,8 @@ impl Mail {
 
     fn request_hold(
         &mut self,
-        friend: Public,
-        peer: Public,
+        friend: PublicKey,
+        peer: PublicKey,
         queue_key: QueueKey,
         cx: &mut Cx<'_, Self>,
     ) {
@@ -199,7 +199,7 @@ impl Mail {
 
     /// Returns the id under which `friend` is asked to hold `draft`. It hides the message's own id,
     /// from which the friend could count the messages that have gone directly.
-    fn hold_request_id(&self, friend: Public, draft: &Draft) -> Id {
+    fn hold_request_id(&self, friend: PublicKey, draft: &Draft) -> Id {
         // Versions up to 0.1.1 derived another id, and a repetition must keep it.
         if let Some(earlier) = self
             .outbox
@@ -217,9 +217,9 @@ impl Mail {
     /// pending.
     pub(super) fn queue_hold(
         &mut self,
-        friend: Public,
+        friend: PublicKey,
         id: Id,
-        relayed_for: (Public, Option<Id>),
+        relayed_for: (PublicKey, Option<Id>),
         items: Vec<Item>,
         left: Duration,
         cx: &mut Cx<'_, Self>,
@@ -257,8 +257,8 @@ impl Mail {
     /// Handles a change in the state of a request to a friend.
     pub(super) fn on_hold_state(
         &mut self,
-        friend: Public,
-        relayed_for: Option<(Public, Option<Id>)>,
+        friend: PublicKey,
+        relayed_for: Option<(PublicKey, Option<Id>)>,
         state: State,
         cx: &mut Cx<'_, Self>,
     ) {
@@ -282,13 +282,13 @@ impl Mail {
     }
 
     /// Returns whether a friend has yet to answer a request to hold a message.
-    pub(super) fn has_pending_hold(&self, to: Public, id: Id) -> bool {
+    pub(super) fn has_pending_hold(&self, to: PublicKey, id: Id) -> bool {
         let mut requests = self.outbox.hold_requests(to, id);
         requests.any(|it| self.outbox.get(it.1).is_some_and(|it| !it.state.is_final()))
     }
 
     /// Cancels and forgets the requests to hold a message.
-    pub(super) fn cancel_holds(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
+    pub(super) fn cancel_holds(&mut self, to: PublicKey, id: Id, cx: &mut Cx<'_, Self>) {
         for (_, number) in self.outbox.hold_requests(to, id).collect::<Vec<_>>() {
             self.set_message_state(number, State::Cancelled, cx);
             self.forget_draft(number, cx);

@@ -7,7 +7,7 @@ use crate::card::{Card, Hint};
 use crate::frame::Frame;
 use crate::group::Group;
 use crate::interface::Event;
-use crate::keys::{EntropyPool, KeyRing, Public, Secret};
+use crate::keys::{EntropyPool, KeyRing, PublicKey, Secret};
 use crate::seal::{OpenError, Opened, Opener, Sealer, open_in};
 
 /// The name under which an anonymous identity saves its secret key. Versions that do not know this
@@ -47,7 +47,7 @@ impl Mail {
 
     /// Returns the public key of the peer that this seed creates.
     #[must_use]
-    pub fn identity(seed: &[u8; 32]) -> Public {
+    pub fn identity(seed: &[u8; 32]) -> PublicKey {
         secret_of(seed).public()
     }
 
@@ -176,7 +176,7 @@ impl Identity {
         }
     }
 
-    pub(crate) const fn key(&self) -> Public {
+    pub(crate) const fn key(&self) -> PublicKey {
         self.card.key
     }
 
@@ -219,7 +219,7 @@ impl Identity {
     pub(crate) fn open(
         &mut self,
         sealed: &[u8],
-        is_known: impl FnOnce(Public) -> bool,
+        is_known: impl FnOnce(PublicKey) -> bool,
     ) -> Result<Opened, OpenError> {
         self.opener.open(&self.secret, &self.ring, sealed, is_known)
     }
@@ -259,8 +259,8 @@ impl Identity {
         let sealing = self.ring.newest().public;
         let config = cx.config();
         let is_private = |hint: &Hint| {
-            let mut carriers = config.carriers.iter();
-            carriers.any(|it| it.is_private && it.name == hint.carrier)
+            let mut transports = config.carriers.iter();
+            transports.any(|it| it.is_private && it.name == hint.carrier)
         };
         let (private, plain): (Vec<_>, Vec<_>) = self.hints.iter().cloned().partition(is_private);
         let secret = &self.secret;

@@ -26,7 +26,7 @@ use crate::envelope::Id;
 use crate::flight::LARGE;
 use crate::headers::{Headers, Lane};
 use crate::interface::{Event, Letter, Timer};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paging::{self, Body, StartupState};
 
 /// The number of broadcasts, and of relayed envelopes, that are remembered.
@@ -52,7 +52,7 @@ enum Stage {
 /// An incoming message.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Stored {
-    pub(super) from: Public,
+    pub(super) from: PublicKey,
     pub(super) id: Id,
     /// The time by which the message has expired at every peer.
     pub(super) until: Time,
@@ -76,17 +76,17 @@ pub(super) struct Ordinal {
 }
 
 /// An ordered stream of messages, identified by sender and lane.
-type Stream = (Public, Lane);
+type Stream = (PublicKey, Lane);
 
 /// The messages that are not accepted, by their numbers, and the ids of all others.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Inbox {
     messages: BTreeMap<u64, (Stored, Stage)>,
     /// The number of each message in `messages`, by its sender and id.
-    ids: BTreeMap<(Public, Id), u64>,
+    ids: BTreeMap<(PublicKey, Id), u64>,
     seen: Seen,
     /// The messages that wait for a predecessor: sender, predecessor's id and own number.
-    followers: BTreeSet<(Public, Id, u64)>,
+    followers: BTreeSet<(PublicKey, Id, u64)>,
     /// The positions and numbers of the waiting messages that have an ordinal.
     streams: BTreeMap<Stream, BTreeSet<(u64, u64)>>,
     next: u64,
@@ -98,7 +98,7 @@ pub(super) struct Inbox {
     /// The ids of recent broadcasts, for deduplication.
     broadcasts: VecDeque<Id>,
     /// The latest held and forwarded envelopes, which version 0.1.0 may name as predecessors.
-    relayed: VecDeque<((Public, Id), Time)>,
+    relayed: VecDeque<((PublicKey, Id), Time)>,
     /// The number of rejections since the start, by outcome.
     rejections: BTreeMap<&'static str, u64>,
 }
@@ -132,18 +132,18 @@ impl Inbox {
     }
 
     /// Returns whether this message was received before.
-    pub(super) fn has(&self, from: Public, id: Id) -> bool {
+    pub(super) fn has(&self, from: PublicKey, id: Id) -> bool {
         self.ids.contains_key(&(from, id)) || self.seen.has(from, id)
     }
 
     /// Returns whether a message of `from` is not accepted yet.
-    pub(super) fn has_any(&self, from: Public) -> bool {
+    pub(super) fn has_any(&self, from: PublicKey) -> bool {
         let theirs = (from, Id([0; 16]))..=(from, Id([u8::MAX; 16]));
         self.ids.range(theirs).next().is_some()
     }
 
     /// Returns the number of a message.
-    pub(super) fn find(&self, from: Public, id: Id) -> Option<u64> {
+    pub(super) fn find(&self, from: PublicKey, id: Id) -> Option<u64> {
         self.ids.get(&(from, id)).copied()
     }
 
@@ -262,12 +262,18 @@ impl Inbox {
     }
 
     /// Saves a new id that expires at `until`.
-    pub(super) fn note(&mut self, from: Public, id: Id, until: Time, cx: &mut Cx<'_, Mail>) {
+    pub(super) fn note(&mut self, from: PublicKey, id: Id, until: Time, cx: &mut Cx<'_, Mail>) {
         let row = self.next_number();
         self.remember((from, id), until, row, cx);
     }
 
-    fn remember(&mut self, (from, id): (Public, Id), until: Time, row: u64, cx: &mut Cx<'_, Mail>) {
+    fn remember(
+        &mut self,
+        (from, id): (PublicKey, Id),
+        until: Time,
+        row: u64,
+        cx: &mut Cx<'_, Mail>,
+    ) {
         let Change { saved, deleted } = self.seen.insert(from, id, until, row);
         cx.save((Self::ROW, saved.0), saved.1);
         for row in deleted {
@@ -275,7 +281,7 @@ impl Inbox {
         }
     }
 
-    pub(super) fn note_relayed(&mut self, from: Public, id: Id, now: Time) {
+    pub(super) fn note_relayed(&mut self, from: PublicKey, id: Id, now: Time) {
         self.relayed
             .retain(|(_, stored)| now < *stored + RELAYED_TTL);
         self.relayed.push_back(((from, id), now));
@@ -332,7 +338,7 @@ impl Inbox {
         number: u64,
         upcalls: &mut Upcalls,
         cx: &mut Cx<'_, Mail>,
-    ) -> Option<(Public, Id)> {
+    ) -> Option<(PublicKey, Id)> {
         let skips = self.missing_predecessor(self.waiting(number)?).is_some();
         let (stored, stage) = self.messages.get_mut(&number)?;
         let from = stored.from;
@@ -467,7 +473,7 @@ impl Stored {
         let mut ordinal = Ordinal::default();
         while let Some((field, value)) = fields.next()? {
             match field {
-                1 => from = value.bytes()?.try_into().ok().map(Public::from_bytes),
+                1 => from = value.bytes()?.try_into().ok().map(PublicKey::from_bytes),
                 2 => id = Some(Id::read(value.bytes()?)?),
                 3 => until = Time::from_nanos(value.varint()?),
                 4 => after = Some(Id::read(value.bytes()?)?),
@@ -503,7 +509,7 @@ mod tests {
     #[test]
     fn a_message_is_restored_and_its_id_kept_until_no_replay_is_possible() {
         let whole = Stored {
-            from: Public::from_bytes([1; 32]),
+            from: PublicKey::from_bytes([1; 32]),
             id: Id([2; 16]),
             until: Time::from_secs(60),
             after: None,
@@ -526,7 +532,7 @@ mod tests {
         inbox.seen.insert(whole.from, whole.id, whole.until, 0);
         assert_eq!(inbox.seen.forget(Time::from_secs(60)), []);
         assert_eq!(inbox.seen.forget(Time::from_secs(61)), [0]);
-        assert!(!inbox.has(Public::from_bytes([1; 32]), Id([2; 16])));
+        assert!(!inbox.has(PublicKey::from_bytes([1; 32]), Id([2; 16])));
 
         let next = Stored {
             after: Some(whole.id),

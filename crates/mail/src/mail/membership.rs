@@ -15,7 +15,7 @@ use crate::envelope::Kind;
 use crate::frame::Frame;
 use crate::group::{Group, MAX_MEMBERS};
 use crate::interface::State;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The row with the fingerprint of the last invitation.
 const ROW: &str = "member";
@@ -28,11 +28,11 @@ pub(super) struct Membership {
     has_warned: bool,
     /// The latest members that the application has removed, with the dates. The other members
     /// still pass on their records.
-    removed: VecDeque<(Public, Time)>,
+    removed: VecDeque<(PublicKey, Time)>,
 }
 
 impl Membership {
-    pub(super) fn was_removed_since(&self, peer: Public, date: Time) -> bool {
+    pub(super) fn was_removed_since(&self, peer: PublicKey, date: Time) -> bool {
         self.removed.iter().any(|it| it.0 == peer && it.1 >= date)
     }
 }
@@ -57,7 +57,7 @@ impl Mail {
         self.membership.removed = VecDeque::from_iter(removed.filter_map(|entry| {
             let (key, date) = entry.split_first_chunk()?;
             let date = Time::from_nanos(u64::from_be_bytes(date.try_into().ok()?));
-            Some((Public::from_bytes(*key), date))
+            Some((PublicKey::from_bytes(*key), date))
         }));
         let fingerprint = self.identity.group().map(Group::fingerprint);
         if let Some(new) = fingerprint.filter(|it| saved.get(ROW) != Some(&it[..])) {
@@ -75,14 +75,14 @@ impl Mail {
     }
 
     /// Removes a contact for the application. A member stays removed until it is heard again.
-    pub(super) fn remove_by_request(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn remove_by_request(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         if self.is_in_group() {
             let date = self.date(cx);
             let removed = &mut self.membership.removed;
             removed.retain(|it| it.0 != peer);
             removed.push_front((peer, date));
             removed.truncate(MAX_MEMBERS);
-            let entry = |(key, date): &(Public, Time)| {
+            let entry = |(key, date): &(PublicKey, Time)| {
                 [&key.to_bytes()[..], &date.as_nanos().to_be_bytes()].concat()
             };
             cx.save(REMOVED, Vec::from_iter(removed.iter().flat_map(entry)));

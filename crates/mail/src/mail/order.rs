@@ -23,7 +23,7 @@ use super::receiving::Origin;
 use crate::card::Card;
 use crate::envelope::{Id, Item, Kind, Order};
 use crate::headers::{Lane, Priority};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::outbox::{Draft, QueueKey};
 use crate::paths::Constraints;
 
@@ -76,7 +76,7 @@ impl Mail {
     /// Returns the application's open messages for `peer` that precede `queue_key` in its lane.
     fn open_before(
         &self,
-        peer: Public,
+        peer: PublicKey,
         queue_key: QueueKey,
     ) -> impl DoubleEndedIterator<Item = (QueueKey, &Draft)> {
         let contact = self.contacts.get(peer).into_iter();
@@ -112,7 +112,7 @@ impl Mail {
 
     fn has_path_for(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         (queue_key, is_private): (QueueKey, bool),
         cx: &mut Cx<'_, Self>,
     ) -> bool {
@@ -131,7 +131,7 @@ impl Mail {
     }
 
     /// Handles an [`Item::Skip`], and goes on with the next gap of that stream.
-    pub(super) fn skip_gap(&mut self, from: Public, id: Id, cx: &mut Cx<'_, Self>) {
+    pub(super) fn skip_gap(&mut self, from: PublicKey, id: Id, cx: &mut Cx<'_, Self>) {
         if let Some(number) = self.inbox.find(from, id)
             && let Some((stream, _)) = self.inbox.waiting(number).and_then(|it| it.stream())
         {

@@ -32,7 +32,7 @@ use crate::envelope::Id;
 use crate::flight::{Content, LARGE, Limits};
 use crate::frame::{Frame, Message, UNIT, units};
 use crate::headers::Priority;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::{Path, is_route};
 use crate::sample::Sample;
 
@@ -160,15 +160,15 @@ impl Pacer {
 
     /// Returns whether bytes of the kind that `backlog` counts are queued for `path`, or for the
     /// first link of a route to `to`.
-    pub(super) fn has_backlog(&self, to: Public, path: Path) -> bool {
-        let mut carriers = self.links.range(..=Scope::Carrier(u8::MAX));
+    pub(super) fn has_backlog(&self, to: PublicKey, path: Path) -> bool {
+        let mut transports = self.links.range(..=Scope::Carrier(u8::MAX));
         let has_routed = |link: &Link| {
             link.queue
                 .backlog(Some(to), TRANSIENT_CLASS, path.peer)
                 .sender
                 > 0
         };
-        self.backlog(path) > 0 || is_route(path.carrier) && carriers.any(|it| has_routed(it.1))
+        self.backlog(path) > 0 || is_route(path.carrier) && transports.any(|it| has_routed(it.1))
     }
 
     /// Returns whether a round of transient publications leaves room for control items.
@@ -191,7 +191,7 @@ impl Pacer {
     }
 
     /// Returns the number of transient publications for a contact whose last frames have not left.
-    pub(super) fn publications(&self, to: Public, now: Time) -> usize {
+    pub(super) fn publications(&self, to: PublicKey, now: Time) -> usize {
         let all = self.links.values().flat_map(|link| link.contents(now));
         let envelopes = all
             .filter_map(|(peer, envelope_id, count)| (peer == to).then_some((envelope_id, count)));
@@ -209,13 +209,16 @@ impl Pacer {
     }
 
     /// Returns the rate that a transport has reported, in bytes a second.
-    pub(crate) fn rate(&self, carrier: u8) -> Option<u64> {
-        self.links.get(&Scope::Carrier(carrier))?.rate()
+    pub(crate) fn rate(&self, transport: u8) -> Option<u64> {
+        self.links.get(&Scope::Carrier(transport))?.rate()
     }
 
     /// Notes whether a transport that applies back-pressure takes another frame.
-    pub(crate) fn set_room(&mut self, carrier: u8, has_room: bool) {
-        self.links.entry(Scope::Carrier(carrier)).or_default().room = Some(has_room);
+    pub(crate) fn set_room(&mut self, transport: u8, has_room: bool) {
+        self.links
+            .entry(Scope::Carrier(transport))
+            .or_default()
+            .room = Some(has_room);
     }
 
     /// Sets a rate in bytes a second. `None`: not limited.
@@ -259,9 +262,12 @@ impl Mail {
 
     /// Requeues a frame that its transport has refused because of back-pressure.
     pub(crate) fn requeue(&mut self, peer: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        let carrier = message.carrier;
-        let path = Path { carrier, peer };
-        self.pacer.set_room(carrier, false);
+        let transport = message.carrier;
+        let path = Path {
+            carrier: transport,
+            peer,
+        };
+        self.pacer.set_room(transport, false);
         let flight = match message.frame {
             Frame::Part {
                 parcel: envelope_id,
@@ -271,7 +277,7 @@ impl Mail {
         };
         // The scheduling class of an envelope that is sent only once is not known any more. It goes
         // first, or the later ones of that class would overtake it.
-        let link = self.pacer.links.get_mut(&Scope::Carrier(carrier));
+        let link = self.pacer.links.get_mut(&Scope::Carrier(transport));
         let Some(link) = link.filter(|it| it.has_released() || flight.is_none()) else {
             return cx.send(peer, message);
         };
@@ -290,8 +296,11 @@ impl Mail {
         message: Message,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Message> {
-        let carrier = message.carrier;
-        let path = Path { carrier, peer };
+        let transport = message.carrier;
+        let path = Path {
+            carrier: transport,
+            peer,
+        };
         let Some(scope) = self.pacer.scope(path) else {
             return Some(message);
         };
@@ -361,10 +370,13 @@ impl Mail {
             while let Some(queued) = link.pop(now, &mut |queued| self.is_needed(queued, cx)) {
                 released.push(queued);
             }
-            let (Scope::Carrier(carrier) | Scope::Path(Path { carrier, .. })) = *scope;
-            let carrier = cx.config().carrier(carrier);
-            link.is_slow = carrier.is_some_and(|carrier| carrier.tier == Tier::Slow);
-            let timeout = carrier.map(|carrier| carrier.patience);
+            let (Scope::Carrier(transport)
+            | Scope::Path(Path {
+                carrier: transport, ..
+            })) = *scope;
+            let transport = cx.config().carrier(transport);
+            link.is_slow = transport.is_some_and(|transport| transport.tier == Tier::Slow);
+            let timeout = transport.map(|transport| transport.patience);
             let stall = STALL_TIMEOUT.max(timeout.unwrap_or_default() * 4);
             let next = link.next_timer(now, stall);
             timers.extend(next.map(|(delay, wait)| (delay, Timer(*scope, wait))));
@@ -412,7 +424,7 @@ impl Mail {
 
     /// Notes that a frame has left its queue, and returns its flight. The last frame of a round
     /// starts the flight's timers.
-    fn resume_flight(&mut self, queued: &Queued, cx: &mut Cx<'_, Self>) -> Option<(Public, Id)> {
+    fn resume_flight(&mut self, queued: &Queued, cx: &mut Cx<'_, Self>) -> Option<(PublicKey, Id)> {
         let (peer, id, envelope_id) = queued.flight?;
         let now = cx.now();
         let config = cx.config();

@@ -25,7 +25,7 @@ use crate::card::{Card, Hint};
 use crate::config::Config;
 use crate::frame::Frame;
 use crate::interface::Timer;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::{Path, is_route};
 
 /// Intervals between the first announcements, which may be lost.
@@ -69,8 +69,8 @@ pub(crate) struct Presence {
 
 impl Presence {
     /// Sets a transport's destinations for announcements, and returns the previous ones.
-    pub(super) fn replace_targets(&mut self, carrier: u8, at: Vec<Peer>) -> Vec<Peer> {
-        self.targets.insert(carrier, at).unwrap_or_default()
+    pub(super) fn replace_targets(&mut self, transport: u8, at: Vec<Peer>) -> Vec<Peer> {
+        self.targets.insert(transport, at).unwrap_or_default()
     }
 
     /// Returns whether the first announcements are over, so that the peers nearby have answered.
@@ -134,10 +134,16 @@ impl Mail {
             .presence
             .targets
             .iter()
-            .flat_map(|(&carrier, targets)| {
-                targets
-                    .iter()
-                    .map(move |&peer| (Path { carrier, peer }, asks))
+            .flat_map(|(&transport, targets)| {
+                targets.iter().map(move |&peer| {
+                    (
+                        Path {
+                            carrier: transport,
+                            peer,
+                        },
+                        asks,
+                    )
+                })
             });
         // A discovered peer does not know this one, so it announces itself only when asked.
         let discovered = self.presence.discovered.iter().map(|path| (*path, true));
@@ -215,14 +221,14 @@ impl Mail {
     }
 
     /// Announces this peer at those addresses of a contact that no target covers.
-    pub(crate) fn announce_to(&self, peer: Public, asks: bool, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn announce_to(&self, peer: PublicKey, asks: bool, cx: &mut Cx<'_, Self>) {
         self.announce_to_via(peer, false, asks, cx);
     }
 
     /// Like `announce_to`, but only on private transports if `is_private` is set.
     pub(crate) fn announce_to_via(
         &self,
-        peer: Public,
+        peer: PublicKey,
         is_private: bool,
         asks: bool,
         cx: &mut Cx<'_, Self>,
@@ -252,24 +258,34 @@ impl Mail {
     /// Replaces the targets of a transport. New ones get an announcement at once.
     pub(super) fn set_announce_targets(
         &mut self,
-        carrier: u8,
+        transport: u8,
         at: Vec<Peer>,
         cx: &mut Cx<'_, Self>,
     ) {
-        let before = self.presence.replace_targets(carrier, at.clone());
+        let before = self.presence.replace_targets(transport, at.clone());
         // The links to the targets that are gone have closed.
         let closed: Vec<_> = before.iter().filter(|peer| !at.contains(peer)).collect();
         if !closed.is_empty() {
-            self.on_paths_lost(|it| it.carrier == carrier && closed.contains(&&it.peer), cx);
+            self.on_paths_lost(
+                |it| it.carrier == transport && closed.contains(&&it.peer),
+                cx,
+            );
         }
         for peer in at.into_iter().filter(|peer| !before.contains(peer)) {
-            self.send_announcement(Path { carrier, peer }, true, cx);
+            self.send_announcement(
+                Path {
+                    carrier: transport,
+                    peer,
+                },
+                true,
+                cx,
+            );
         }
     }
 
     /// Looks for a silent contact at all known addresses, if traffic for it is pending and the
     /// backoff has elapsed.
-    pub(super) fn search_if_due(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn search_if_due(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
@@ -298,7 +314,7 @@ impl Mail {
     }
 
     /// Asks a contact for a sign of life, on all transports or only on the private ones.
-    pub(super) fn search_for(&mut self, peer: Public, is_private: bool, cx: &mut Cx<'_, Self>) {
+    pub(super) fn search_for(&mut self, peer: PublicKey, is_private: bool, cx: &mut Cx<'_, Self>) {
         let (now, Some(contact)) = (cx.now(), self.contacts.get(peer)) else {
             return;
         };
@@ -318,7 +334,7 @@ impl Mail {
     /// plain transports.
     pub(super) fn expedite_search_for(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         is_private: bool,
         cx: &mut Cx<'_, Self>,
     ) {
@@ -331,7 +347,7 @@ impl Mail {
     }
 
     /// Brings the next search for a contact forward, because there is something new to send.
-    pub(super) fn expedite_search(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn expedite_search(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         if let Some(contact) = self.contacts.get_mut(peer)
             && let Liveness::Silent { delay, next } = &mut contact.liveness
@@ -365,8 +381,8 @@ impl ContactState {
         paths
     }
 
-    fn is_heard_since(&self, carrier: u8, since: Time) -> bool {
+    fn is_heard_since(&self, transport: u8, since: Time) -> bool {
         let mut paths = self.paths.iter();
-        paths.any(|known| known.path.carrier == carrier && known.heard >= Some(since))
+        paths.any(|known| known.path.carrier == transport && known.heard >= Some(since))
     }
 }

@@ -22,7 +22,7 @@ use super::contacts::ContactState;
 use crate::card::Card;
 use crate::config::Config;
 use crate::envelope::Item;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::{Path, is_route};
 
 /// Bounds of the interval between searches for a private path to a contact that is online.
@@ -63,17 +63,17 @@ impl Config {
     }
 
     pub(crate) fn has_private(&self) -> bool {
-        self.carriers.iter().any(|carrier| carrier.is_private)
+        self.carriers.iter().any(|transport| transport.is_private)
     }
 
     pub(crate) fn has_plain(&self) -> bool {
-        self.carriers.iter().any(|carrier| !carrier.is_private)
+        self.carriers.iter().any(|transport| !transport.is_private)
     }
 }
 
 impl Mail {
     /// Returns whether anything that may take a plain transport waits for a contact.
-    pub(super) fn has_plain_work(&self, peer: Public) -> bool {
+    pub(super) fn has_plain_work(&self, peer: PublicKey) -> bool {
         let is_plain = |number| self.outbox.get(number).is_some_and(|it| !it.is_private);
         self.contacts.get(peer).is_some_and(|contact| {
             contact.flights.values().any(|flight| !flight.is_private)
@@ -83,7 +83,7 @@ impl Mail {
     }
 
     /// Looks for a private path to a contact that is online, unless such a path already works.
-    pub(super) fn search_private_path(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn search_private_path(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(contact) = self.contacts.get_mut(peer).filter(|it| !it.is_silent()) else {
             return;
@@ -103,7 +103,12 @@ impl Mail {
 
     /// Sends the private card, encrypted, to a contact that the application has chosen, for as long
     /// as there is no sign that either of the two knows the other's private address.
-    pub(super) fn share_private_card(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, Self>) {
+    pub(super) fn share_private_card(
+        &mut self,
+        peer: PublicKey,
+        path: Path,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let now = cx.now();
         let config = cx.config();
         if let Some(card) = self.identity.private_card()

@@ -28,7 +28,7 @@ use crate::flight::{Content, Flight};
 use crate::frame::{Frame, UNIT};
 use crate::headers::Priority;
 use crate::interface::{Event, Timer};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::{Constraints, Path};
 use crate::reassembly::{Acks, Assembled};
 use crate::seal::OpenError;
@@ -49,7 +49,7 @@ const BARRIER: &str = "barrier";
 /// The sender of an envelope, and how the envelope arrived.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
-    pub(crate) peer: Public,
+    pub(crate) peer: PublicKey,
     /// The path it arrived on, or `None` if a friend forwarded it.
     pub(crate) path: Option<Path>,
     /// Whether it was encrypted for the current key.
@@ -434,7 +434,7 @@ impl Mail {
     /// Saves the id of something that is not delivered from the inbox: a request or a charge.
     pub(super) fn remember_id(
         &mut self,
-        from: Public,
+        from: PublicKey,
         id: Id,
         left: Duration,
         cx: &mut Cx<'_, Self>,
@@ -450,7 +450,7 @@ impl Mail {
     /// Queues acknowledgements, so that those of simultaneous arrivals share an envelope.
     fn acknowledge(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         acks: &[(Id, Option<Refusal>)],
         (has_duplicate, delay): (bool, Duration),
         path: Option<Path>,
@@ -479,7 +479,7 @@ impl Mail {
 
     /// Returns the items of an envelope for `path`. Pending acknowledgements piggyback on a short
     /// request or response, so that each call in a series needs two frames.
-    pub(super) fn with_acks(&mut self, peer: Public, item: Item, path: Path) -> Vec<Item> {
+    pub(super) fn with_acks(&mut self, peer: PublicKey, item: Item, path: Path) -> Vec<Item> {
         let length = match &item {
             Item::Request { topic, body, .. } => topic.len() + body.len(),
             Item::Response {
@@ -505,7 +505,7 @@ impl Mail {
     /// Sends the pending acknowledgements on the path that the items arrived on. Also uses the best
     /// path if the items were duplicates or a friend forwarded them. Items from a private path may
     /// be private, so the second path must then be private too.
-    pub(super) fn send_acks(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn send_acks(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
         };
@@ -535,7 +535,7 @@ impl Mail {
     /// Sends acknowledgements or other short notices once, ahead of all messages.
     pub(super) fn send_unreliable(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         items: Vec<Item>,
         path: Path,
         cx: &mut Cx<'_, Self>,
@@ -546,7 +546,7 @@ impl Mail {
     /// Sends an item once, by the best path that may carry it.
     pub(super) fn send_once(
         &mut self,
-        to: Public,
+        to: PublicKey,
         item: Item,
         traffic_class: impl Into<TrafficClass>,
         is_private: bool,
@@ -567,7 +567,7 @@ impl Mail {
     /// Returns false if the queue of a slow transport has no room.
     pub(super) fn send_unreliable_as(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         items: Vec<Item>,
         path: Path,
         traffic_class: Option<TrafficClass>,

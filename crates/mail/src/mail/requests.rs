@@ -22,7 +22,7 @@ use super::receiving::Origin;
 use crate::envelope::{Failure, Id, Item};
 use crate::headers::Headers;
 use crate::interface::{Command, Event, Timer, Unanswered};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The minimum time for which a request may stay open.
 const MIN_OPEN_TIME: Duration = Duration::from_secs(60);
@@ -46,7 +46,7 @@ const SLACK: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 struct Outgoing {
     tag: u64,
-    to: Public,
+    to: PublicKey,
     topic: String,
     body: Bytes,
     until: Time,
@@ -72,7 +72,7 @@ impl Outgoing {
 /// An incoming request.
 #[derive(Clone, Debug)]
 struct Incoming {
-    from: Public,
+    from: PublicKey,
     id: Id,
     /// The answer, and its own id.
     answer: Option<(Id, Result<Bytes, Failure>)>,
@@ -104,19 +104,19 @@ pub(super) struct Requests {
     outgoing: BTreeMap<Id, Outgoing>,
     incoming: BTreeMap<u64, Incoming>,
     /// The number of each request in `incoming`, by its caller and id.
-    ids: BTreeMap<(Public, Id), u64>,
+    ids: BTreeMap<(PublicKey, Id), u64>,
     /// Answers by their own ids.
     answers: BTreeMap<Id, u64>,
     /// The number of each caller's open requests, and the bytes of their answers.
-    load: BTreeMap<Public, (usize, usize)>,
+    load: BTreeMap<PublicKey, (usize, usize)>,
     /// The bytes of all answers.
     bytes: usize,
     /// Whether a request was refused since the last sweep.
     is_overloaded: bool,
     /// The outcomes of the most recently closed requests.
-    closed: BTreeMap<(Public, Id), Closed>,
+    closed: BTreeMap<(PublicKey, Id), Closed>,
     /// The keys of `closed` with their closing times, the oldest first.
-    closing_order: VecDeque<((Public, Id), Time)>,
+    closing_order: VecDeque<((PublicKey, Id), Time)>,
     next: u64,
     /// This peer's start time, if its saved state had not recorded the ids of requests.
     upgraded_at: Option<Time>,
@@ -179,7 +179,7 @@ impl Requests {
     }
 
     /// Closes the request whose answer `from` has acknowledged, if `id` is that of an answer.
-    pub(super) fn acknowledged(&mut self, from: Public, id: Id, now: Time) {
+    pub(super) fn acknowledged(&mut self, from: PublicKey, id: Id, now: Time) {
         if let Some(&number) = self.answers.get(&id)
             && self.incoming.get(&number).is_some_and(|it| it.from == from)
             && let Some(incoming) = self.remove(number)
@@ -189,12 +189,12 @@ impl Requests {
     }
 
     /// Returns whether a request from or to `peer` is open.
-    pub(super) fn involves(&self, peer: Public) -> bool {
+    pub(super) fn involves(&self, peer: PublicKey) -> bool {
         self.load.contains_key(&peer) || self.outgoing.values().any(|outgoing| outgoing.to == peer)
     }
 
     /// Returns whether a private request to `peer` is open, or else a plain one.
-    pub(super) fn awaits(&self, peer: Public, is_private: bool) -> bool {
+    pub(super) fn awaits(&self, peer: PublicKey, is_private: bool) -> bool {
         (self.outgoing.iter()).any(|(id, it)| it.to == peer && self.is_plain(*id) != is_private)
     }
 
@@ -205,7 +205,7 @@ impl Requests {
         }
     }
 
-    fn has_room(&self, from: Public, room: usize) -> bool {
+    fn has_room(&self, from: PublicKey, room: usize) -> bool {
         let (open, bytes) = self.load.get(&from).copied().unwrap_or_default();
         let is_full = self.incoming.len() >= MAX_PER_CALLER * TOTAL_LIMIT_FACTOR
             || self.bytes / TOTAL_LIMIT_FACTOR > room;
@@ -237,7 +237,7 @@ impl Requests {
         Some(incoming)
     }
 
-    fn close(&mut self, request: (Public, Id), now: Time, outcome: Closed) {
+    fn close(&mut self, request: (PublicKey, Id), now: Time, outcome: Closed) {
         if self.closed.insert(request, outcome).is_none() {
             self.closing_order.push_back((request, now));
         }
@@ -332,7 +332,7 @@ impl Mail {
     /// Retransmits the requests with distant deadlines to a contact that may have restarted. A
     /// restart loses even the requests that the contact had acknowledged, and it reports the loss
     /// only in response to a retransmission.
-    pub(super) fn repeat_requests(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn repeat_requests(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let outgoing = self.requests.outgoing.iter();
         let distant =
             outgoing.filter(|(_, it)| it.to == peer && it.since.is_some() && !it.has_timer);
@@ -445,7 +445,7 @@ impl Mail {
     }
 
     /// Notes that there is no room for a request.
-    fn note_refusal(&mut self, request: (Public, Id), cx: &mut Cx<'_, Self>) {
+    fn note_refusal(&mut self, request: (PublicKey, Id), cx: &mut Cx<'_, Self>) {
         if !self.requests.closed.contains_key(&request) {
             self.requests.close(request, cx.now(), Closed::Refused);
             self.requests.is_overloaded = true;
@@ -476,7 +476,7 @@ impl Mail {
     }
 
     /// Returns whether a request that was first sent `age` ago may have run already.
-    fn may_have_run(&self, from: Public, id: Id, age: Duration, now: Time) -> bool {
+    fn may_have_run(&self, from: PublicKey, id: Id, age: Duration, now: Time) -> bool {
         let predates = |start: Time| !age.is_zero() && age + SLACK > now.since(start);
         self.inbox.has(from, id) || self.requests.upgraded_at.is_some_and(predates)
     }
@@ -511,7 +511,7 @@ impl Mail {
     }
 
     /// Returns the contacts to which an answer or a transient publication is queued or in flight.
-    pub(crate) fn contacts_with_unsent_output(&self) -> Vec<Public> {
+    pub(crate) fn contacts_with_unsent_output(&self) -> Vec<PublicKey> {
         let is_answer = |id: &Id| self.requests.answers.contains_key(id);
         self.contacts.select_active(|contact| {
             contact
@@ -528,7 +528,7 @@ impl Mail {
     }
 
     /// Sends a request or response, unless it is already queued or in flight.
-    fn queue_call(&mut self, to: Public, id: Id, cx: &mut Cx<'_, Self>) {
+    fn queue_call(&mut self, to: PublicKey, id: Id, cx: &mut Cx<'_, Self>) {
         if let Some(contact) = self.contacts.get_mut(to) {
             if !contact.flights.contains_key(&id) && !contact.calls.contains(&id) {
                 contact.calls.push_back(id);
@@ -540,7 +540,7 @@ impl Mail {
     /// Handles the answer to a request.
     pub(super) fn answered(
         &mut self,
-        from: Public,
+        from: PublicKey,
         to: Id,
         answer: Result<Bytes, Failure>,
         headers: Headers,

@@ -20,7 +20,7 @@ use super::receiving::Origin;
 use crate::envelope::{Id, Item, Kind};
 use crate::flight::Content;
 use crate::headers::Priority;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::outbox::Draft;
 
 /// The maximum interval between a sender's `Want` items, unless its path is slower.
@@ -54,7 +54,7 @@ pub(super) struct Refused {
 /// A sender that waits for room for a body of `length` bytes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Want {
-    peer: Public,
+    peer: PublicKey,
     length: usize,
     is_private: bool,
 }
@@ -80,7 +80,7 @@ impl Credit {
 /// The sender's side.
 impl Mail {
     /// Handles an [`Item::Full`].
-    pub(super) fn on_inbox_full(&mut self, peer: Public, id: Id) {
+    pub(super) fn on_inbox_full(&mut self, peer: PublicKey, id: Id) {
         let flights = self.own_flights(peer);
         let contact = self.contacts.get_mut(peer);
         // Ignore a `Full` for a message that an earlier `Full` has already requeued.
@@ -97,7 +97,7 @@ impl Mail {
     }
 
     /// Handles an [`Item::Room`].
-    pub(super) fn on_room(&mut self, peer: Public, bytes: usize) {
+    pub(super) fn on_room(&mut self, peer: PublicKey, bytes: usize) {
         if let Some(credit) = self
             .contacts
             .get_mut(peer)
@@ -112,7 +112,7 @@ impl Mail {
         }
     }
 
-    pub(super) fn end_credit_pause(&mut self, peer: Public) {
+    pub(super) fn end_credit_pause(&mut self, peer: PublicKey) {
         if let Some(credit) = self
             .contacts
             .get_mut(peer)
@@ -124,7 +124,7 @@ impl Mail {
 
     /// Clears an elapsed `Want` backoff. Removes the flow-control limit if that `Want` was not
     /// answered, or if no undelivered messages remain.
-    pub(super) fn maintain_credit(&mut self, peer: Public, now: Time) {
+    pub(super) fn maintain_credit(&mut self, peer: PublicKey, now: Time) {
         if let Some(contact) = self.contacts.get_mut(peer) {
             contact.credit.take_if(|credit| {
                 let is_over = credit.next_want_at.take_if(|at| *at <= now).is_some();
@@ -135,7 +135,7 @@ impl Mail {
 
     /// Sends a `Want` if the next message lacks credit, unless a message in flight could still
     /// consume the inbox capacity.
-    pub(super) fn ask_for_room(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn ask_for_room(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let Some(draft) = self.blocked_draft(peer, cx) else {
             return;
         };
@@ -160,7 +160,7 @@ impl Mail {
     }
 
     /// Returns the shortest of the messages that are next in their priorities and lack credit.
-    fn blocked_draft(&self, peer: Public, cx: &Cx<'_, Self>) -> Option<&Draft> {
+    fn blocked_draft(&self, peer: PublicKey, cx: &Cx<'_, Self>) -> Option<&Draft> {
         let credit = self
             .contacts
             .get(peer)?
@@ -174,7 +174,7 @@ impl Mail {
         (blocked.min_by_key(|it| it.body.len())).filter(|_| self.own_flights(peer).is_empty())
     }
 
-    fn own_flights(&self, peer: Public) -> Vec<(Id, Content)> {
+    fn own_flights(&self, peer: PublicKey) -> Vec<(Id, Content)> {
         let flights = self
             .contacts
             .get(peer)

@@ -17,7 +17,7 @@ use crate::envelope::{Envelope, Id, Item, Kind};
 use crate::flight::{Content, Flight};
 use crate::frame::Frame;
 use crate::headers::Priority;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::labels::{Filter, Label};
 use crate::ledger::FORWARDED;
 use crate::paths::{Constraints, Path, ROUTE, is_route};
@@ -71,7 +71,7 @@ impl Advert {
 #[derive(Clone, Debug)]
 pub(crate) struct RouteEntry {
     /// The gateways, and then the destination.
-    pub(crate) hops: Vec<Public>,
+    pub(crate) hops: Vec<PublicKey>,
     /// `None`: a *return route*, the reverse of one that a frame came by. Its policy is unknown, so
     /// it carries only replies.
     pub(crate) advert: Option<Advert>,
@@ -81,7 +81,7 @@ pub(crate) struct RouteEntry {
 }
 
 impl RouteEntry {
-    fn destination(&self) -> Public {
+    fn destination(&self) -> PublicKey {
         self.hops[self.hops.len() - 1]
     }
 
@@ -105,7 +105,7 @@ impl RouteEntry {
 pub(crate) struct RouteTable {
     known: BTreeMap<Peer, RouteEntry>,
     /// The virtual peer that stands for each route, by the route's hops.
-    handles: BTreeMap<Vec<Public>, Peer>,
+    handles: BTreeMap<Vec<PublicKey>, Peer>,
     next: u32,
     /// The metadata of the envelopes that are never retransmitted, by envelope number.
     sent_once: VecDeque<(u64, FrameMetadata)>,
@@ -121,7 +121,7 @@ impl RouteTable {
 
     /// Returns whether an envelope matches what was declared to the gateways: it is from the peer
     /// at the other end of the route, and its items are covered by the label of its last frame.
-    pub(super) fn admits(&self, path: Path, from: Public, envelope: &Envelope) -> bool {
+    pub(super) fn admits(&self, path: Path, from: PublicKey, envelope: &Envelope) -> bool {
         let is_covered = |label: &Label| envelope.items.iter().all(|item| label.covers(item));
         !is_route(path.carrier)
             || self.get(path).is_some_and(|it| it.destination() == from)
@@ -162,7 +162,7 @@ impl RouteTable {
         self.known.get(&path.peer)
     }
 
-    fn entry(&mut self, hops: &[Public], now: Time) -> (Path, &mut RouteEntry) {
+    fn entry(&mut self, hops: &[PublicKey], now: Time) -> (Path, &mut RouteEntry) {
         let peer = self.handles.get(hops).copied().unwrap_or_else(|| {
             // The counter wraps after 2^31 routes, when an early one may still exist.
             while self.known.contains_key(&Peer(VIRTUAL | self.next)) {
@@ -185,24 +185,27 @@ impl RouteTable {
 }
 
 const fn path(peer: Peer) -> Path {
-    let carrier = ROUTE;
-    Path { carrier, peer }
+    let transport = ROUTE;
+    Path {
+        carrier: transport,
+        peer,
+    }
 }
 
 impl Mail {
     /// Returns a bitmask of the paths to `peer`, in their order, that must not carry `item`.
-    pub(super) fn excluded_paths(&self, peer: Public, item: &Item) -> u64 {
+    pub(super) fn excluded_paths(&self, peer: PublicKey, item: &Item) -> u64 {
         self.excluded_for_label(peer, || Label::of(item))
     }
 
     /// Like `excluded_paths`, for an envelope in flight.
-    pub(super) fn excluded_for_flight(&self, peer: Public, id: Id) -> u64 {
+    pub(super) fn excluded_for_flight(&self, peer: PublicKey, id: Id) -> u64 {
         let flight = || self.contacts.get(peer)?.flights.get(&id);
         self.excluded_for_label(peer, || self.label_of(id, flight()?))
     }
 
     /// Returns the best path to a contact that is not a route.
-    pub(crate) fn direct_path(&mut self, peer: Public, cx: &mut Cx<'_, Self>) -> Option<Path> {
+    pub(crate) fn direct_path(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) -> Option<Path> {
         let paths = self.contacts.get(peer)?.paths.iter().enumerate();
         let routes = paths.filter(|(_, known)| is_route(known.path.carrier));
         let constraints = Constraints {
@@ -213,7 +216,7 @@ impl Mail {
     }
 
     /// Updates the state of routes after an acknowledgement on `path`.
-    pub(super) fn score_routes(&mut self, peer: Public, flight: &Flight, path: Path, now: Time) {
+    pub(super) fn score_routes(&mut self, peer: PublicKey, flight: &Flight, path: Path, now: Time) {
         // Only the destination can acknowledge, so this proves that the gateway has forwarded.
         if let Some(route) = self.routed.get(path)
             && flight.paths.contains(&path)
@@ -231,7 +234,7 @@ impl Mail {
         }
     }
 
-    fn excluded_for_label(&self, peer: Public, label: impl Fn() -> Option<Label>) -> u64 {
+    fn excluded_for_label(&self, peer: PublicKey, label: impl Fn() -> Option<Label>) -> u64 {
         let contact = self
             .contacts
             .get(peer)
@@ -282,7 +285,7 @@ impl Mail {
     }
 
     /// Tries the routes through a gateway again, however long their backoff has become.
-    pub(crate) fn retry_routes(&mut self, gateway: Public, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn retry_routes(&mut self, gateway: PublicKey, cx: &mut Cx<'_, Self>) {
         let routes = self.routed.known.iter();
         let routes = routes.filter(|(_, it)| it.hops[0] == gateway && it.advert.is_some());
         let routes: Vec<_> = routes.map(|(peer, it)| (*peer, it.destination())).collect();
@@ -299,7 +302,12 @@ impl Mail {
     }
 
     /// Makes an advertised route a path to its destination, or confirms that it still is one.
-    pub(crate) fn offer_route(&mut self, hops: &[Public], advert: &Advert, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn offer_route(
+        &mut self,
+        hops: &[PublicKey],
+        advert: &Advert,
+        cx: &mut Cx<'_, Self>,
+    ) {
         let (path, known) = self.routed.entry(hops, cx.now());
         let peer = known.destination();
         let before = known.advert.replace(advert.clone());
@@ -329,7 +337,7 @@ impl Mail {
     /// Receives a frame that has come by the reverse of `hops`, which becomes the path for replies.
     pub(crate) fn receive_routed(
         &mut self,
-        hops: &[Public],
+        hops: &[PublicKey],
         label: Option<Label>,
         frame: Frame,
         cx: &mut Cx<'_, Self>,

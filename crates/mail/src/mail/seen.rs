@@ -15,12 +15,12 @@ use peerglass_core::Time;
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 
 use crate::envelope::Id;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// Disjoint ranges, by their sender and first id.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Seen {
-    ranges: BTreeMap<(Public, u128), Range>,
+    ranges: BTreeMap<(PublicKey, u128), Range>,
     /// The argument of the last [`Self::forget`].
     swept: Time,
 }
@@ -48,12 +48,12 @@ impl Seen {
         self.ranges.len()
     }
 
-    pub(super) fn has(&self, from: Public, id: Id) -> bool {
+    pub(super) fn has(&self, from: PublicKey, id: Id) -> bool {
         self.containing(from, id.number()).is_some()
     }
 
     /// Adds a new id that owns `row`, and joins it with its neighbours.
-    pub(super) fn insert(&mut self, from: Public, id: Id, until: Time, row: u64) -> Change {
+    pub(super) fn insert(&mut self, from: PublicKey, id: Id, until: Time, row: u64) -> Change {
         let id = id.number();
         let below = id.checked_sub(1).and_then(|it| self.containing(from, it));
         let mut range = Range {
@@ -96,7 +96,14 @@ impl Seen {
         let mut fields = FieldReader::new(bytes);
         while let Some((field, value)) = fields.next().ok()? {
             match field {
-                1 => from = value.bytes().ok()?.try_into().ok().map(Public::from_bytes),
+                1 => {
+                    from = value
+                        .bytes()
+                        .ok()?
+                        .try_into()
+                        .ok()
+                        .map(PublicKey::from_bytes)
+                }
                 2 => first = Id::read(value.bytes().ok()?).ok(),
                 3 => range.until = Time::from_nanos(value.varint().ok()?),
                 // The body of a message.
@@ -111,14 +118,14 @@ impl Seen {
     }
 
     /// Returns the first id of the range that has `id`.
-    fn containing(&self, from: Public, id: u128) -> Option<u128> {
+    fn containing(&self, from: PublicKey, id: u128) -> Option<u128> {
         let ((_, first), range) = self.ranges.range((from, 0)..=(from, id)).next_back()?;
         (id - first <= range.more.into()).then_some(*first)
     }
 }
 
 impl Range {
-    fn save(&self, from: Public, first: u128) -> Vec<u8> {
+    fn save(&self, from: PublicKey, first: u128) -> Vec<u8> {
         let mut out = Vec::new();
         put_bytes_field(&mut out, 1, &from.to_bytes());
         put_bytes_field(&mut out, 2, &first.to_le_bytes());
@@ -137,9 +144,9 @@ mod tests {
     use super::*;
 
     /// The ids lie around the point where they wrap.
-    fn entry((from, id): (u8, i8)) -> (Public, Id) {
+    fn entry((from, id): (u8, i8)) -> (PublicKey, Id) {
         (
-            Public::from_bytes([from; 32]),
+            PublicKey::from_bytes([from; 32]),
             Id(i128::from(id).to_le_bytes()),
         )
     }

@@ -38,13 +38,13 @@ use crate::flight::{Content, Flight, LARGE};
 use crate::frame::{Frame, Message};
 use crate::headers::Priority;
 use crate::interface::{Event, State};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::outbox::{Outbox, QueueKey};
 use crate::paths::{Change, Constraints, Path};
 
 impl Mail {
     /// Sends as much to a contact as its paths, windows and credit allow.
-    pub(super) fn send_pending(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn send_pending(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         self.maintain_credit(peer, cx.now());
         while let Some(id) = self.next_suspended(peer, cx)
             && self.retransmit(peer, id, cx)
@@ -106,7 +106,7 @@ impl Mail {
     }
 
     /// Sends more after an acknowledgement has freed space in a congestion window.
-    fn use_window(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    fn use_window(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         match self
             .contacts
             .get(peer)
@@ -120,7 +120,7 @@ impl Mail {
     /// Dequeues the next item, after sending any rounds that are scheduled ahead of it.
     fn next_admitted_item(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         cx: &mut Cx<'_, Self>,
     ) -> Option<(Id, Content, Item, Constraints)> {
         loop {
@@ -146,7 +146,7 @@ impl Mail {
     /// Dequeues the next item for a contact. The body of a message is not loaded yet.
     fn next_for(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         cx: &mut Cx<'_, Self>,
     ) -> Option<(Id, Content, Item, Constraints)> {
         let contact = self.contacts.get_mut(peer)?;
@@ -221,7 +221,7 @@ impl Mail {
     }
 
     /// Requeues an item that could not be sent.
-    pub(super) fn put_back(&mut self, peer: Public, id: Id, content: Content) {
+    pub(super) fn put_back(&mut self, peer: PublicKey, id: Id, content: Content) {
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
         };
@@ -239,7 +239,7 @@ impl Mail {
     /// Selects a path, and records any switch.
     pub(super) fn path_to(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         constraints: Constraints,
         cx: &mut Cx<'_, Self>,
     ) -> Option<Path> {
@@ -255,7 +255,7 @@ impl Mail {
     /// is `None` if a friend relays the envelope.
     pub(crate) fn seal(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         items: Vec<Item>,
         path: Option<Path>,
         cx: &mut Cx<'_, Self>,
@@ -279,7 +279,7 @@ impl Mail {
     }
 
     /// Starts or restarts a flight on this path.
-    fn start_flight(&mut self, peer: Public, id: Id, path: Path, cx: &mut Cx<'_, Self>) {
+    fn start_flight(&mut self, peer: PublicKey, id: Id, path: Path, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let config = cx.config();
         let Some(contact) = self.contacts.get_mut(peer) else {
@@ -298,7 +298,7 @@ impl Mail {
         }
         cx.step(operation(), |step| {
             let step = step.named("try").with("id", id.to_string());
-            step.with("carrier", carrier_name(path, config))
+            step.with("carrier", transport_name(path, config))
         });
         self.send_round(peer, id, path, false, cx);
         if let Some(contact) = self.contacts.get_mut(peer).filter(|_| is_message)
@@ -310,7 +310,7 @@ impl Mail {
     }
 
     /// Notes that a frame of a flight has been handed to its transport.
-    pub(super) fn on_frame_sent(&mut self, peer: Public, id: Id, cx: &mut Cx<'_, Self>) {
+    pub(super) fn on_frame_sent(&mut self, peer: PublicKey, id: Id, cx: &mut Cx<'_, Self>) {
         let flight = self.contacts.get(peer).and_then(|it| it.flights.get(&id));
         match flight.map(|flight| flight.content) {
             Some(Content::Draft(number)) => self.set_message_state(number, State::Sent, cx),
@@ -371,7 +371,7 @@ impl Mail {
     /// Handles an authenticated sign of life from a contact.
     pub(super) fn mark_alive(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         path: Option<Path>,
         is_fresh: bool,
         cx: &mut Cx<'_, Self>,
@@ -404,7 +404,7 @@ impl Mail {
     }
 
     /// Handles an unauthenticated sign of life. A silent contact moves to probing.
-    pub(super) fn mark_maybe_alive(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, Self>) {
+    pub(super) fn mark_maybe_alive(&mut self, peer: PublicKey, path: Path, cx: &mut Cx<'_, Self>) {
         self.note_sighting(peer, cx);
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
@@ -431,7 +431,7 @@ impl Mail {
     /// Handles the acknowledgement of a message, request or response.
     pub(super) fn acknowledged(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         id: Id,
         refused: Option<Refusal>,
         path: Option<Path>,
@@ -504,7 +504,8 @@ impl Mail {
             Kind::Own => {
                 cx.emit(Event::Progress { to, id, state });
                 if state == State::Cancelled && self.has_pending_hold(to, id) {
-                    // The later requests name it as a predecessor, for which the receiver would wait.
+                    // The later requests name it as a predecessor, for which the receiver would
+                    // wait.
                     self.reset_holds(to, cx);
                 }
                 if state.is_final() {
@@ -523,7 +524,7 @@ impl Mail {
     }
 
     /// Requeues everything in flight, to be encrypted for the contact's new key.
-    pub(super) fn requeue_for_new_key(&mut self, peer: Public) {
+    pub(super) fn requeue_for_new_key(&mut self, peer: PublicKey) {
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
         };
@@ -538,8 +539,14 @@ impl Mail {
 }
 
 pub(super) fn send(path: Path, frame: Frame, cx: &mut Cx<'_, Mail>) {
-    let carrier = path.carrier;
-    cx.send(path.peer, Message { carrier, frame });
+    let transport = path.carrier;
+    cx.send(
+        path.peer,
+        Message {
+            carrier: transport,
+            frame,
+        },
+    );
 }
 
 pub(super) const fn operation() -> Operation {
@@ -550,9 +557,9 @@ pub(super) const fn operation() -> Operation {
 }
 
 /// Records a path switch and its reason in the trace.
-fn record_path_change(peer: Public, change: &Change, cx: &mut Cx<'_, Mail>) {
+fn record_path_change(peer: PublicKey, change: &Change, cx: &mut Cx<'_, Mail>) {
     let config = cx.config();
-    let name = |path| carrier_name(path, config);
+    let name = |path| transport_name(path, config);
     cx.step(operation(), |step| {
         let to = &change.to;
         let step = step.named("path").with("who", peer.short());
@@ -569,7 +576,7 @@ fn record_path_change(peer: Public, change: &Change, cx: &mut Cx<'_, Mail>) {
     });
 }
 
-fn carrier_name(path: Path, config: &Config) -> &str {
+fn transport_name(path: Path, config: &Config) -> &str {
     config.carrier(path.carrier).map_or("?", |it| &it.name)
 }
 

@@ -12,7 +12,7 @@ use super::control::Control;
 use crate::envelope::Id;
 use crate::headers::Headers;
 use crate::interface::{Event, State};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::outbox::Draft;
 use crate::paths::Path;
 
@@ -28,8 +28,8 @@ pub(crate) struct Upcalls {
     pub(super) has_batch_room: bool,
     headers: Vec<Headers>,
     controls: Vec<Control>,
-    reachable: BTreeSet<Public>,
-    unanswered: BTreeSet<Public>,
+    reachable: BTreeSet<PublicKey>,
+    unanswered: BTreeSet<PublicKey>,
     lost_paths: Vec<Path>,
     /// The topic and the final state of each failed copy of a publication.
     failed_copies: Vec<(String, State)>,
@@ -51,16 +51,16 @@ impl Upcalls {
     }
 
     /// Notes that a silent contact has shown a sign of life, or that a contact has become trusted.
-    pub(super) fn reachable(&mut self, peer: Public) {
+    pub(super) fn reachable(&mut self, peer: PublicKey) {
         self.reachable.extend(self.is_enabled.then_some(peer));
     }
 
     /// Notes that a contact has stopped answering plain frames.
-    pub(super) fn unanswered(&mut self, peer: Public) {
+    pub(super) fn unanswered(&mut self, peer: PublicKey) {
         self.unanswered.extend(self.is_enabled.then_some(peer));
     }
 
-    pub(crate) fn take_unanswered(&mut self) -> BTreeSet<Public> {
+    pub(crate) fn take_unanswered(&mut self) -> BTreeSet<PublicKey> {
         take(&mut self.unanswered)
     }
 
@@ -87,7 +87,7 @@ impl Upcalls {
     }
 
     /// Removes and returns the headers of events, the control items and the reachable contacts.
-    pub(crate) fn take(&mut self) -> (Vec<Headers>, Vec<Control>, BTreeSet<Public>) {
+    pub(crate) fn take(&mut self) -> (Vec<Headers>, Vec<Control>, BTreeSet<PublicKey>) {
         let headers = take(&mut self.headers);
         let controls = take(&mut self.controls);
         (headers, controls, take(&mut self.reachable))

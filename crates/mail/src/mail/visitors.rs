@@ -13,7 +13,7 @@ use super::contacts::{ContactState, Liveness, Provenance};
 use crate::card::Card;
 use crate::config::{Config, Strangers};
 use crate::group::MAX_MEMBERS;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::Path;
 
 /// The minimum time for which an absent visitor is still dialled. `Config::life` may extend it.
@@ -70,7 +70,7 @@ impl Mail {
             return;
         }
         let rank =
-            |(peer, it): (Public, &ContactState)| (it.eviction_cost(), it.last_seen.date, peer);
+            |(peer, it): (PublicKey, &ContactState)| (it.eviction_cost(), it.last_seen.date, peer);
         let mut ranked = Vec::from_iter(self.replaceable_visitors(cx).map(rank));
         ranked.sort_unstable();
         for (.., peer) in ranked.into_iter().take(needed) {
@@ -116,7 +116,7 @@ impl Mail {
     fn replaceable_visitors(
         &self,
         cx: &Cx<'_, Self>,
-    ) -> impl Iterator<Item = (Public, &ContactState)> {
+    ) -> impl Iterator<Item = (PublicKey, &ContactState)> {
         let is_cheap = |it: &ContactState| it.is_visitor() && it.eviction_cost() == 0;
         let cheap = self.contacts.iter().filter(|it| is_cheap(it.1)).count();
         let takes_subscribers = cheap * SPARE_SHARE_DIVISOR < self.contacts.len();
@@ -129,7 +129,7 @@ impl Mail {
     fn evictable_visitors(
         &self,
         cx: &Cx<'_, Self>,
-    ) -> impl Iterator<Item = (Public, &ContactState)> {
+    ) -> impl Iterator<Item = (PublicKey, &ContactState)> {
         let (now, config) = (cx.now(), cx.config());
         self.contacts.iter().filter(move |(peer, contact)| {
             contact.is_visitor()
@@ -186,11 +186,20 @@ mod tests {
         host
     }
 
-    fn visit(host: &mut Machine, seed: u8) -> Public {
+    fn visit(host: &mut Machine, seed: u8) -> PublicKey {
         let card = Machine::new(seed).endpoint.mail.card().clone();
-        let carrier = 0;
+        let transport = 0;
         let frame = announcement(&card, false);
-        host.call(|it, cx| it.on_message(Peer(seed.into()), Message { carrier, frame }, cx));
+        host.call(|it, cx| {
+            it.on_message(
+                Peer(seed.into()),
+                Message {
+                    carrier: transport,
+                    frame,
+                },
+                cx,
+            )
+        });
         card.key
     }
 
@@ -221,11 +230,20 @@ mod tests {
             let card = Mail::new(&Key::of(&number.to_be_bytes()).to_bytes(), "")
                 .card()
                 .clone();
-            let carrier = 0;
+            let transport = 0;
             let frame = group
                 .encrypt_announcement(&announcement(&card, false), [0; 32])
                 .unwrap();
-            host.call(|it, cx| it.on_message(Peer(number), Message { carrier, frame }, cx));
+            host.call(|it, cx| {
+                it.on_message(
+                    Peer(number),
+                    Message {
+                        carrier: transport,
+                        frame,
+                    },
+                    cx,
+                )
+            });
             host.endpoint.mail.contacts.has(card.key)
         };
         assert!((1..=256).all(|number| arrive(&mut host, number)));

@@ -11,12 +11,12 @@ use super::Relayed;
 use crate::envelope::{Id, Kind};
 use crate::headers::Headers;
 use crate::interface::State;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The part of a [`Draft`](super::Draft) that it may share with others.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Attributes {
-    pub(crate) to: Public,
+    pub(crate) to: PublicKey,
     pub(crate) kind: Kind,
     pub(crate) topic: String,
     pub(crate) is_private: bool,

@@ -20,7 +20,7 @@ use super::directory::Entry;
 use super::instance::{Choice, Instance};
 use super::record::Status;
 use super::{Host, Layer, Query, ServiceError, ServiceErrorKind as Kind, Timer};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The weight of a new measurement in the moving average of the latency.
 const SMOOTHING: f64 = 0.3;
@@ -132,14 +132,14 @@ impl<P: Host> Layer<'_, P> {
     /// On an unmeasured path, the delivery layer's timeout is longer than that of most calls. The
     /// probe timeout is therefore based on the transport's typical RTT, until the provider has
     /// failed a probe.
-    fn probe_timeout(&self, peer: Public, is_up: bool, cx: &Cx<'_, P>) -> Duration {
+    fn probe_timeout(&self, peer: PublicKey, is_up: bool, cx: &Cx<'_, P>) -> Duration {
         let timeout = self.mail.contacts.get(peer).and_then(|contact| {
             let heard = contact.paths.iter().filter(|known| known.heard.is_some());
             let timeout = heard.map(|known| {
                 let full = contact.paths.ack_timeout(known.path, cx.config());
                 match cx.config().carrier(known.path.carrier) {
-                    Some(carrier) if is_up && known.rtt.is_none() => {
-                        full.min(carrier.typical.saturating_mul(4).max(MIN_PROBE_TIMEOUT))
+                    Some(transport) if is_up && known.rtt.is_none() => {
+                        full.min(transport.typical.saturating_mul(4).max(MIN_PROBE_TIMEOUT))
                     }
                     _ => full,
                 }

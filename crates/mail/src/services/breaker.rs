@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use peerglass_core::Time;
 
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The maximum number of circuits that have recent failures.
 const MAX_CIRCUITS: usize = 1_024;
@@ -52,7 +52,7 @@ impl CircuitBreaker {
 }
 
 /// A peer, and the name of a service or an empty one for plain requests.
-pub(super) type Target = (Public, String);
+pub(super) type Target = (PublicKey, String);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum State {

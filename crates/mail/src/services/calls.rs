@@ -28,7 +28,7 @@ use super::{
 use crate::envelope::Id;
 use crate::headers::Headers;
 use crate::interface::{Command, Tag, Unanswered};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::labels::TOPIC;
 
 /// Marks the tags of this layer's requests to the delivery layer.
@@ -69,9 +69,9 @@ pub(super) struct Round {
     /// The instances that have interrupted the call, and do not get it again.
     pub(super) interrupted: Vec<Instance>,
     /// The time until which each provider that has declined is avoided.
-    pub(super) busy: BTreeMap<Public, Time>,
+    pub(super) busy: BTreeMap<PublicKey, Time>,
     /// The time at which each provider's allowance covers the call. `Time::MAX`: never.
-    pub(super) limited: BTreeMap<Public, Time>,
+    pub(super) limited: BTreeMap<PublicKey, Time>,
     /// Whether the last choice found no provider to send to.
     is_waiting: bool,
 }
@@ -97,7 +97,7 @@ impl Calls {
     }
 
     /// Returns whether a call waits for the answer of `provider`.
-    pub(super) fn awaits(&self, provider: Public) -> bool {
+    pub(super) fn awaits(&self, provider: PublicKey) -> bool {
         let mut attempts = self.attempts.values();
         attempts.any(|attempt| attempt.call.is_some() && attempt.to.target.0 == provider)
     }

@@ -11,7 +11,7 @@ use super::retry::Retry;
 use crate::envelope::Id;
 use crate::headers::Headers;
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// A request from the application.
 #[derive(Clone, Debug)]
@@ -61,7 +61,7 @@ pub enum Reply {
         /// The number to answer it by.
         number: u64,
         /// The caller.
-        from: Public,
+        from: PublicKey,
         /// The argument.
         body: Bytes,
         /// The argument's headers.

@@ -12,7 +12,7 @@ use peerglass_core::Time;
 use super::record::{Record, Rejection, Status};
 use super::wire::Advert;
 use crate::card::Card;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The maximum number of records of one provider.
 pub(super) const MAX_PER_PROVIDER: usize = 32;
@@ -65,11 +65,11 @@ struct Records {
 /// The records of other peers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Directory {
-    providers: BTreeMap<Public, Records>,
+    providers: BTreeMap<PublicKey, Records>,
     /// At least the providers that have an unexpired record. Searches cover only these.
-    active: BTreeSet<Public>,
+    active: BTreeSet<PublicKey>,
     /// The records of unknown peers by the gateway that they came from, oldest first.
-    strangers: BTreeMap<Public, VecDeque<(Public, String)>>,
+    strangers: BTreeMap<PublicKey, VecDeque<(PublicKey, String)>>,
 }
 
 impl Directory {
@@ -78,7 +78,7 @@ impl Directory {
     pub(super) fn insert(
         &mut self,
         advert: Advert,
-        stranger_via: Option<Public>,
+        stranger_via: Option<PublicKey>,
         now: Time,
     ) -> Result<bool, Rejection> {
         let Advert { record, age, card } = advert;
@@ -113,7 +113,7 @@ impl Directory {
     /// Restores the bounds after an insertion. A gateway that floods the table evicts its own
     /// records. `contacts` is the number of peers for which `is_contact` holds. Returns whether
     /// unknown peers had too many records.
-    pub(super) fn trim(&mut self, contacts: usize, is_contact: impl Fn(Public) -> bool) -> bool {
+    pub(super) fn trim(&mut self, contacts: usize, is_contact: impl Fn(PublicKey) -> bool) -> bool {
         let strangers: usize = self.strangers.values().map(VecDeque::len).sum();
         if strangers > MAX_STRANGER_RECORDS
             && let Some(longest) = self.strangers.values_mut().max_by_key(|queue| queue.len())
@@ -148,14 +148,14 @@ impl Directory {
         all.max_by_key(|it| it.counter).filter(|_| is_rejected)
     }
 
-    pub(super) fn get(&self, provider: Public, name: &str) -> Option<&Entry> {
+    pub(super) fn get(&self, provider: PublicKey, name: &str) -> Option<&Entry> {
         self.providers.get(&provider)?.by_name.get(name)
     }
 
     /// Returns the entry of one instance, unless another instance has replaced it.
     pub(super) fn instance_mut(
         &mut self,
-        provider: Public,
+        provider: PublicKey,
         name: &str,
         instance: u64,
     ) -> Option<&mut Entry> {
@@ -188,7 +188,7 @@ impl Directory {
             .filter_map(|peer| self.providers.get(peer))
     }
 
-    pub(super) fn provides_any(&self, provider: Public, now: Time) -> bool {
+    pub(super) fn provides_any(&self, provider: PublicKey, now: Time) -> bool {
         let records = self.providers.get(&provider);
         records.is_some_and(|it| it.by_name.values().any(|entry| entry.is_live(now)))
     }

@@ -16,7 +16,7 @@ use super::wire::{Advert, Notice};
 use super::{Change, Host, Layer, Provider, Query, Reply, Services, Timer, reply, set_alarm};
 use crate::envelope::Channel;
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::mail::control::Control;
 
@@ -43,7 +43,7 @@ pub(super) struct Discovery {
 struct Watch {
     query: Query,
     /// The providers as the application knows them.
-    reported: BTreeMap<Public, Provider>,
+    reported: BTreeMap<PublicKey, Provider>,
     /// Whether the application waits for a change.
     is_awaited: bool,
 }
@@ -56,7 +56,7 @@ impl Discovery {
 
 impl Watch {
     /// Returns one difference between `current` and what was reported, and notes it as reported.
-    fn next_change(&mut self, mut current: BTreeMap<Public, Provider>) -> Option<Change> {
+    fn next_change(&mut self, mut current: BTreeMap<PublicKey, Provider>) -> Option<Change> {
         let mut reported = self.reported.keys().copied();
         if let Some(gone) = reported.find(|key| !current.contains_key(key)) {
             return self.reported.remove(&gone).map(Change::Left);
@@ -78,7 +78,7 @@ impl Services {
         mail: &Mail,
         is_private: bool,
         now: Time,
-    ) -> Vec<(Public, String, u64, Bytes)> {
+    ) -> Vec<(PublicKey, String, u64, Bytes)> {
         let own = self.serving.adverts(now).map(|advert| Advert {
             card: Some(mail.identity.card(is_private).clone()),
             ..advert
@@ -127,7 +127,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Takes a signed record that the gateway `via` has passed on.
-    pub(crate) fn learn_service(&mut self, via: Public, record: Bytes, cx: &mut Cx<'_, P>) {
+    pub(crate) fn learn_service(&mut self, via: PublicKey, record: Bytes, cx: &mut Cx<'_, P>) {
         match Advert::decode(&record) {
             Ok(advert) if advert.record.service.is_public => self.learn(via, advert, cx),
             Ok(_) => self.state.counters.reject(Rejection::Private),
@@ -135,7 +135,7 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    fn learn(&mut self, via: Public, advert: Advert, cx: &mut Cx<'_, P>) {
+    fn learn(&mut self, via: PublicKey, advert: Advert, cx: &mut Cx<'_, P>) {
         let provider = advert.record.provider;
         let service = &advert.record.service;
         if provider == self.mail.identity.key() {
@@ -220,7 +220,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Sends all running searches to one contact.
-    pub(super) fn search_at(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn search_at(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         let searches: Vec<Search> = self.state.discovery.searches.keys().cloned().collect();
         for Search { name, is_private } in searches {
             self.send_notice(peer, &Notice::Search(name.clone()), is_private, cx);
@@ -284,13 +284,13 @@ impl<P: Host> Layer<'_, P> {
         });
     }
 
-    pub(super) fn reachable_contacts(&self) -> Vec<Public> {
+    pub(super) fn reachable_contacts(&self) -> Vec<PublicKey> {
         self.mail.contacts.select(|contact| !contact.is_silent())
     }
 
     pub(super) fn send_notice(
         &mut self,
-        to: Public,
+        to: PublicKey,
         notice: &Notice,
         is_private: bool,
         cx: &mut Cx<'_, P>,

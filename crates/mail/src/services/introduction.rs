@@ -5,7 +5,7 @@ use peerglass_core::{Cx, Time};
 
 use super::instance::Instance;
 use super::{Host, Layer, Query};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The maximum number of unknown peers that are kept as contacts in order to call them.
 pub(super) const MAX_INTRODUCED: usize = 64;
@@ -47,7 +47,7 @@ impl<P: Host> Layer<'_, P> {
         });
     }
 
-    pub(super) fn introduced(&self) -> impl Iterator<Item = Public> + Clone {
+    pub(super) fn introduced(&self) -> impl Iterator<Item = PublicKey> + Clone {
         self.mail
             .contacts
             .select(|contact| contact.is_introduced())
@@ -56,7 +56,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns an introduced peer for which no call or message waits: one that provides nothing any
     /// more, or else one that the `displacing` query does not select.
-    fn idle_provider(&self, displacing: Option<&Query>, now: Time) -> Option<Public> {
+    fn idle_provider(&self, displacing: Option<&Query>, now: Time) -> Option<PublicKey> {
         let directory = &self.state.directory;
         let mut idle = self.introduced().filter(|peer| {
             let contact = self.mail.contacts.get(*peer);

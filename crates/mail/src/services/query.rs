@@ -11,7 +11,7 @@ use semver::VersionReq;
 use super::error::ServiceError;
 use super::record::{Record, Service, Status, check_name};
 use crate::headers::Priority;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -39,7 +39,7 @@ pub(super) struct Search {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Trust {
     Contacts,
-    Keys(BTreeSet<Public>),
+    Keys(BTreeSet<PublicKey>),
     Anyone,
 }
 
@@ -80,7 +80,7 @@ impl Query {
 
     /// Trusts exactly these keys instead of all contacts. They need not be contacts.
     #[must_use]
-    pub fn trust(mut self, keys: impl IntoIterator<Item = Public>) -> Self {
+    pub fn trust(mut self, keys: impl IntoIterator<Item = PublicKey>) -> Self {
         self.trust = Trust::Keys(keys.into_iter().collect());
         self
     }
@@ -158,7 +158,7 @@ impl Query {
 
 /// Returns whether `peer` is a contact other than a provider that was introduced by a gateway only
 /// to be called.
-pub(super) fn is_contact(peer: Public, mail: &Mail) -> bool {
+pub(super) fn is_contact(peer: PublicKey, mail: &Mail) -> bool {
     mail.contacts
         .get(peer)
         .is_some_and(|contact| !contact.is_introduced())
@@ -167,7 +167,7 @@ pub(super) fn is_contact(peer: Public, mail: &Mail) -> bool {
 /// A peer that provides a service, as its signed record describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Provider {
-    key: Public,
+    key: PublicKey,
     name: String,
     version: String,
     metadata: BTreeMap<String, String>,
@@ -187,7 +187,7 @@ impl Provider {
 
     /// Returns the key that has signed the record.
     #[must_use]
-    pub fn key(&self) -> Public {
+    pub fn key(&self) -> PublicKey {
         self.key
     }
 

@@ -17,7 +17,7 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 use semver::Version;
 
 use super::error::ServiceError;
-use crate::keys::{Public, Secret};
+use crate::keys::{PublicKey, Secret};
 
 /// The maximum size of a signed record, in bytes.
 const MAX_SIZE: usize = 512;
@@ -133,7 +133,7 @@ pub(super) enum Status {
 /// A record whose signature is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Record {
-    pub(super) provider: Public,
+    pub(super) provider: PublicKey,
     pub(super) service: Service,
     /// Grows with each record of the provider, across restarts too.
     pub(super) counter: u64,
@@ -279,7 +279,7 @@ impl Record {
             _ => Status::Unhealthy,
         };
         Ok(Self {
-            provider: Public::from_bytes(provider.ok_or(Rejection::Malformed)?),
+            provider: PublicKey::from_bytes(provider.ok_or(Rejection::Malformed)?),
             service,
             counter,
             instance,

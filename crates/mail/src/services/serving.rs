@@ -18,7 +18,7 @@ use super::wire::{Advert, Decline, Notice, Prefix};
 use super::{Host, Layer, Reply, ServiceError, Timer, reply, set_alarm};
 use crate::headers::Headers;
 use crate::interface::{Command, Tag};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::ledger::CALLS;
 
 /// The saved counter of the latest record. The suffix is the version of the format.
@@ -274,7 +274,7 @@ impl<P: Host> Layer<'_, P> {
     /// Sends a contact the record of one name, or all records.
     pub(super) fn publish_to(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         name: Option<&str>,
         is_private: bool,
         cx: &mut Cx<'_, P>,
@@ -293,7 +293,7 @@ impl<P: Host> Layer<'_, P> {
     /// Passes a call to the application, or declines it.
     pub(super) fn admit_call(
         &mut self,
-        (number, from): (u64, Public),
+        (number, from): (u64, PublicKey),
         name: &str,
         call: &Bytes,
         headers: Headers,
@@ -333,7 +333,7 @@ impl<P: Host> Layer<'_, P> {
 
     fn check_call(
         &mut self,
-        from: Public,
+        from: PublicKey,
         name: &str,
         prefix: Prefix,
         cx: &mut Cx<'_, P>,

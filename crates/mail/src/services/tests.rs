@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use bytes::Bytes;
-use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Peer, PeerKeys, Protocol, Rng, Time};
 use proptest::prelude::*;
 
 use super::directory::{MAX_PER_PROVIDER, MAX_STRANGER_RECORDS};
@@ -13,11 +13,11 @@ use super::wire::{Advert, Decline, Notice, Prefix};
 use super::{Query, Service, check_decoders};
 use crate::endpoint::Endpoint;
 use crate::envelope::Channel;
-use crate::keys::{Public, Secret};
+use crate::keys::{PublicKey, Secret};
 use crate::mail::control::Control;
 use crate::{Card, Command, Config, Mail};
 
-const GATEWAY: Public = Public::from_bytes([7; 32]);
+const GATEWAY: PublicKey = PublicKey::from_bytes([7; 32]);
 
 struct Caller {
     endpoint: Endpoint,
@@ -39,7 +39,7 @@ impl Caller {
     fn run(&mut self, handler: impl FnOnce(&mut Endpoint, &mut Cx<'_, Endpoint>)) {
         let mut rng = Rng::new(1);
         let mut sink = Vec::<Effect<Endpoint>>::new();
-        let peers = Acquaintances::derived(0);
+        let peers = PeerKeys::derived(0);
         let mut cx = Cx::new(self.now, Peer(0), &self.config, peers, &mut rng, &mut sink);
         handler(&mut self.endpoint, &mut cx);
     }
@@ -50,7 +50,7 @@ impl Caller {
         self.run(|it, cx| it.on_command(Command::Add { card, is_friend }.into(), cx));
     }
 
-    fn hear_via(&mut self, gateway: Public, bytes: Bytes) {
+    fn hear_via(&mut self, gateway: PublicKey, bytes: Bytes) {
         self.run(|it, cx| it.stack().services().learn_service(gateway, bytes, cx));
     }
 
@@ -58,7 +58,7 @@ impl Caller {
         self.hear_via(GATEWAY, advert.encode());
     }
 
-    fn live(&self, name: &str) -> Vec<Public> {
+    fn live(&self, name: &str) -> Vec<PublicKey> {
         let live = self.endpoint.services.directory.live(name, self.now);
         live.map(|entry| entry.record.provider).collect()
     }
@@ -193,7 +193,7 @@ fn ten_thousand_records_of_strangers_push_out_only_their_own() {
     let stranger = secret(1);
     caller.add(&contact);
     caller.hear(&healthy(&contact, "weather", 1));
-    let other_gateway = Public::from_bytes([8; 32]);
+    let other_gateway = PublicKey::from_bytes([8; 32]);
     caller.hear_via(other_gateway, healthy(&stranger, "weather", 1).encode());
     for number in 2..10_002 {
         caller.hear(&healthy(&secret(number), "weather", 1));

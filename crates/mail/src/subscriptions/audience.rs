@@ -11,7 +11,7 @@ use super::wire::{Interest, Member};
 use super::{Host, Layer, Publish};
 use crate::envelope::Id;
 use crate::interface::Draft;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The pools that match a publication.
 #[derive(Default)]
@@ -25,7 +25,7 @@ struct Matches {
 
 impl<P: Host> Layer<'_, P> {
     /// Returns the subscriptions of this peer and of its contacts.
-    pub(super) fn interests(&self) -> impl Iterator<Item = (Public, &Interest)> {
+    pub(super) fn interests(&self) -> impl Iterator<Item = (PublicKey, &Interest)> {
         let me = self.mail.identity.key();
         let layer = &*self.state;
         let own = layer.own.interests().map(move |it| (me, it));
@@ -77,7 +77,7 @@ impl<P: Host> Layer<'_, P> {
         self.on_new_index(&before);
     }
 
-    fn access(&self, peer: Public) -> Access {
+    fn access(&self, peer: PublicKey) -> Access {
         if self.mail.contacts.is_expired(peer) {
             Access::Suspended { is_visitor: false }
         } else if peer != self.mail.identity.key() && !self.mail.contacts.is_current(peer) {
@@ -89,7 +89,7 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    pub(super) fn is_visitor(&self, peer: Public) -> bool {
+    pub(super) fn is_visitor(&self, peer: PublicKey) -> bool {
         self.mail
             .contacts
             .get(peer)
@@ -98,7 +98,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns whether a contact's connections have closed, or it answers no query. Missing
     /// acknowledgements alone do not count, because the contact may just be slow.
-    pub(super) fn is_dead(&self, peer: Public, cx: &Cx<'_, P>) -> bool {
+    pub(super) fn is_dead(&self, peer: PublicKey, cx: &Cx<'_, P>) -> bool {
         let contact = self.mail.contacts.get(peer);
         let exchange = self.state.exchanges.get(peer);
         contact.is_some_and(|it| it.paths.are_closed())
@@ -108,7 +108,7 @@ impl<P: Host> Layer<'_, P> {
     /// Returns whether a subscription is open, and a message would reach it now.
     pub(super) fn is_present(
         &self,
-        peer: Public,
+        peer: PublicKey,
         interest: &Interest,
         is_private: bool,
         cx: &Cx<'_, P>,
@@ -287,7 +287,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// The members of a group share the id, so a repetition is recognised after members change.
-    fn id_of_copy(&self, peer: Public, interest: &Interest, draft: &Draft) -> Option<Id> {
+    fn id_of_copy(&self, peer: PublicKey, interest: &Interest, draft: &Draft) -> Option<Id> {
         let key = draft.key.as_ref()?.as_bytes();
         let topic = draft.topic.as_bytes();
         let secret = self.mail.identity.secret().seed();

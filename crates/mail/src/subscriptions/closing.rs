@@ -7,7 +7,7 @@ use super::transient::Trigger;
 use super::{Host, Layer, Reply, reply};
 use crate::envelope::Kind;
 use crate::interface::{State, Tag};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 impl<P: Host> Layer<'_, P> {
     pub(super) fn try_drain(&mut self, tag: Tag, cx: &mut Cx<'_, P>) {
@@ -51,7 +51,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Asks the subscribers to confirm the last transient publications, and returns those whose
     /// answers are awaited.
-    pub(crate) fn unconfirmed(&mut self, cx: &mut Cx<'_, P>) -> Vec<Public> {
+    pub(crate) fn unconfirmed(&mut self, cx: &mut Cx<'_, P>) -> Vec<PublicKey> {
         self.probe_unacked_streams(Trigger::Finish, cx)
     }
 

@@ -12,7 +12,7 @@ use super::{Member, TopicError};
 use crate::envelope::Id;
 use crate::headers::Headers;
 use crate::interface::{Draft, Letter};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paging::Body;
 
 /// The pattern and the options of a subscription. A string converts into one.
@@ -101,7 +101,7 @@ pub struct Publish {
 /// application closes their subscription.
 #[derive(Clone, Debug)]
 pub struct Delivery {
-    pub(super) from: Public,
+    pub(super) from: PublicKey,
     pub(super) next_id: Id,
     pub(super) topic: String,
     pub(super) headers: Headers,
@@ -248,7 +248,7 @@ pub enum Reply {
     /// Something is left.
     Undrained,
     /// A publication of this publisher and topic has matched nothing. It answers no request.
-    Unmatched(Public, String),
+    Unmatched(PublicKey, String),
 }
 
 impl Describe for Request {

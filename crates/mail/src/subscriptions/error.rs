@@ -1,6 +1,6 @@
 //! [`TopicError`]: why publishing or subscribing has failed.
 
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// Publishing or subscribing has failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -8,7 +8,7 @@ use crate::keys::Public;
 pub struct TopicError {
     kind: TopicErrorKind,
     message: String,
-    subscriber: Option<Public>,
+    subscriber: Option<PublicKey>,
 }
 
 /// The cause of a [`TopicError`].
@@ -44,7 +44,7 @@ impl TopicError {
 
     /// Returns the peer for which a publication has found no room.
     #[must_use]
-    pub fn subscriber(&self) -> Option<Public> {
+    pub fn subscriber(&self) -> Option<PublicKey> {
         self.subscriber
     }
 
@@ -59,11 +59,11 @@ impl TopicError {
         Self::new(TopicErrorKind::Invalid, message, None)
     }
 
-    pub(super) fn full(message: String, subscriber: Option<Public>) -> Self {
+    pub(super) fn full(message: String, subscriber: Option<PublicKey>) -> Self {
         Self::new(TopicErrorKind::Full, message, subscriber)
     }
 
-    fn new(kind: TopicErrorKind, message: String, subscriber: Option<Public>) -> Self {
+    fn new(kind: TopicErrorKind, message: String, subscriber: Option<PublicKey>) -> Self {
         Self {
             kind,
             message,

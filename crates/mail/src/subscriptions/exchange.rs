@@ -30,7 +30,7 @@ use super::{Host, Layer, Timer, records};
 use crate::config::Strangers;
 use crate::envelope::Channel;
 use crate::interface::State;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::control::Control;
 use crate::paths::Path;
 
@@ -48,7 +48,7 @@ const LONGEST_BACKOFF: u32 = 15;
 /// The exchanges with all contacts.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Exchanges {
-    all: BTreeMap<Public, Exchange>,
+    all: BTreeMap<PublicKey, Exchange>,
     next_row: u64,
     /// Whether any were saved before this start.
     are_restored: bool,
@@ -124,12 +124,12 @@ impl Exchanges {
         exchanges
     }
 
-    pub(super) fn get(&self, peer: Public) -> Option<&Exchange> {
+    pub(super) fn get(&self, peer: PublicKey) -> Option<&Exchange> {
         self.all.get(&peer)
     }
 
     /// Returns the subscriptions of contacts, except suspended ones.
-    pub(super) fn interests(&self) -> impl Iterator<Item = (Public, &Interest)> {
+    pub(super) fn interests(&self) -> impl Iterator<Item = (PublicKey, &Interest)> {
         self.all.iter().flat_map(|(peer, exchange)| {
             let live = exchange
                 .list
@@ -140,7 +140,7 @@ impl Exchanges {
     }
 
     /// Returns the suspended subscriptions that are not forgotten yet.
-    pub(super) fn suspended(&self) -> impl Iterator<Item = (Public, &Interest)> {
+    pub(super) fn suspended(&self) -> impl Iterator<Item = (PublicKey, &Interest)> {
         let exchanges = self
             .all
             .iter()
@@ -149,7 +149,7 @@ impl Exchanges {
     }
 
     /// Returns the contacts that have never stated their subscriptions.
-    pub(super) fn unknown(&self) -> impl Iterator<Item = Public> {
+    pub(super) fn unknown(&self) -> impl Iterator<Item = PublicKey> {
         let unknown = self
             .all
             .iter()
@@ -157,7 +157,7 @@ impl Exchanges {
         unknown.map(|it| *it.0)
     }
 
-    pub(super) fn heard(&mut self, peer: Public, now: Time) {
+    pub(super) fn heard(&mut self, peer: PublicKey, now: Time) {
         self.all
             .entry(peer)
             .and_modify(|exchange| exchange.last_heard = now);
@@ -181,13 +181,13 @@ impl Exchanges {
     }
 
     /// Schedules a probe of a contact, which is skipped if it acknowledges its copies soon.
-    pub(super) fn watch<P: Host>(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn watch<P: Host>(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         if let Some(exchange) = self.all.get_mut(&peer) {
             exchange.set_alarm(peer, cx.now() + PROBE_DELAY, cx);
         }
     }
 
-    fn entry(&mut self, peer: Public) -> &mut Exchange {
+    fn entry(&mut self, peer: PublicKey) -> &mut Exchange {
         self.all.entry(peer).or_insert_with(|| {
             self.next_row += 1;
             self.revision += 1;
@@ -240,7 +240,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Makes an exchange plain, or private unless plain work depends on it.
-    pub(super) fn set_privacy(&mut self, peer: Public, is_private: bool, cx: &mut Cx<'_, P>) {
+    pub(super) fn set_privacy(&mut self, peer: PublicKey, is_private: bool, cx: &mut Cx<'_, P>) {
         self.state.exchanges.are_plain &= !is_private;
         let exchange = self.state.exchanges.entry(peer);
         let has_plain_work = || exchange.query.is_some() || self.mail.has_plain_copies(peer);
@@ -250,7 +250,7 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    pub(crate) fn on_reachable(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(crate) fn on_reachable(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         let layer = &mut *self.state;
         layer.outgoing.clear_stall(peer);
         // A visitor may have become a contact.
@@ -271,7 +271,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Handles an announcement. The delivery layer reports a contact's return only if it had marked
     /// the contact as silent.
-    pub(crate) fn on_announcement(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, P>) {
+    pub(crate) fn on_announcement(&mut self, peer: PublicKey, path: Path, cx: &mut Cx<'_, P>) {
         self.recheck_workers_of(peer);
         let exchange = self.state.exchanges.all.get_mut(&peer);
         if exchange.is_some_and(|it| it.restart_query(cx.now())) {
@@ -280,7 +280,7 @@ impl<P: Host> Layer<'_, P> {
         self.compare_digests(peer, cx.config().is_private(path), cx);
     }
 
-    pub(super) fn on_exchange_timer(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn on_exchange_timer(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.get(peer);
         if exchange.is_some_and(|it| it.alarm.is_due(cx.now())) {
             self.maintain_exchange(peer, cx);
@@ -345,7 +345,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Returns whether lists may be exchanged with a peer. A provider that only a gateway has
     /// reported was never admitted by the application.
-    pub(super) fn may_exchange(&self, peer: Public, cx: &Cx<'_, P>) -> bool {
+    pub(super) fn may_exchange(&self, peer: PublicKey, cx: &Cx<'_, P>) -> bool {
         let contact = self.mail.contacts.get(peer);
         contact.is_some_and(|it| !it.is_introduced() || cx.config().strangers == Strangers::Welcome)
     }
@@ -356,7 +356,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Removes the exchange with a former contact, or queries the contact if there is a reason.
-    fn maintain_exchange(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    fn maintain_exchange(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         let own = self.list_version();
         let Some(contact) = self
@@ -406,7 +406,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Lets no call wait for the list of a member that is known to be away.
-    fn skip_query(&mut self, peer: Public, now: Time) {
+    fn skip_query(&mut self, peer: PublicKey, now: Time) {
         (self.state.exchanges.entry(peer).query).get_or_insert(Query {
             deadline: now,
             ..Query::default()
@@ -415,7 +415,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Starts or continues a query. After its timeout, the query is repeated only if `is_expected`:
     /// the contact is online, or has undelivered copies.
-    fn query(&mut self, peer: Public, is_expected: bool, is_visitor: bool, cx: &mut Cx<'_, P>) {
+    fn query(&mut self, peer: PublicKey, is_expected: bool, is_visitor: bool, cx: &mut Cx<'_, P>) {
         let now = cx.now();
         let own = self.list_version();
         let timeout = self.mail.exchange_timeout(peer, cx.config());
@@ -459,7 +459,7 @@ impl<P: Host> Layer<'_, P> {
 
     fn send_list(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         requests_reply: bool,
         is_private: bool,
         cx: &mut Cx<'_, P>,
@@ -491,7 +491,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Suspends the subscriptions of a contact that are not durable, and cancels their copies.
-    pub(super) fn suspend(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn suspend(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.entry(peer);
         if !exchange.is_suspended && exchange.non_durable().next().is_some() {
             (exchange.is_suspended, exchange.is_current) = (true, false);
@@ -502,7 +502,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Forgets the subscriptions suspended long ago. A contact that returns states them again.
-    fn forget_suspended(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    fn forget_suspended(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.entry(peer);
         if !exchange.is_suspended || exchange.non_durable().next().is_none() {
             return;
@@ -523,7 +523,7 @@ impl<P: Host> Layer<'_, P> {
     /// Cancels the copies for a contact, except those for the listed subscriptions that it `keeps`.
     fn cancel_copies(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         keeps: fn(&Interest) -> bool,
         cause: DropReason,
         cx: &mut Cx<'_, P>,
@@ -591,7 +591,7 @@ impl Exchange {
     }
 
     /// Applies a contact's notice. Returns whether its list has changed, or is no longer suspended.
-    fn learn<P: Host>(&mut self, peer: Public, notice: Notice, cx: &mut Cx<'_, P>) -> bool {
+    fn learn<P: Host>(&mut self, peer: PublicKey, notice: Notice, cx: &mut Cx<'_, P>) -> bool {
         let before = (self.version, self.is_suspended, self.is_partial);
         if let Some(list) = notice.list {
             (self.list, self.version, self.is_partial) = (list, notice.version, false);
@@ -613,7 +613,7 @@ impl Exchange {
         has_changed
     }
 
-    fn set_alarm<P: Host>(&mut self, peer: Public, at: Time, cx: &mut Cx<'_, P>) {
+    fn set_alarm<P: Host>(&mut self, peer: PublicKey, at: Time, cx: &mut Cx<'_, P>) {
         self.alarm.set(at, P::timer(Timer::Exchange(peer)), cx);
     }
 }

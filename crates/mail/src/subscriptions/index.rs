@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::pattern::check_pattern;
 use super::wire::{Interest, Member};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The subscriptions of this peer and of its contacts.
 #[derive(Clone, Debug, Default)]
@@ -17,7 +17,7 @@ pub(super) struct Index {
     /// The revisions that it was built from. `None` if it has to be rebuilt.
     pub(super) revision: Option<[u64; 4]>,
     /// A member of the group whose subscriptions are unknown.
-    pub(super) unknown: Option<Public>,
+    pub(super) unknown: Option<PublicKey>,
     pools: Vec<Pool>,
     root: Node,
 }
@@ -168,7 +168,7 @@ mod tests {
         ) {
             let interest = |(id, pattern)| Interest { id, pattern, ..Interest::default() };
             let interests = Vec::from_iter((0..).zip(patterns).map(interest));
-            let peer = Public::from_bytes([1; 32]);
+            let peer = PublicKey::from_bytes([1; 32]);
             let index = Index::new(interests.iter().map(|it| ((peer, it.id), it, Access::All)), 0);
             let pools = index.matching(&topic).into_iter().map(|it| index.pool(it));
             let mut found = Vec::from_iter(pools.flat_map(|it| &it.members).map(|it| it.1));

@@ -57,7 +57,7 @@ use crate::config::Config;
 use crate::envelope::Id;
 use crate::headers::Headers;
 use crate::interface::Draft;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::admission::fits_share;
 use crate::paging::{Rows, StartupState};
 use crate::sample::Sample;
@@ -85,7 +85,7 @@ pub(super) struct Jobs {
     unwitnessed: BTreeSet<Member>,
     /// The peers whose workers could not be polled as witnesses, since any remote worker last
     /// responded.
-    unreachable: BTreeSet<Public>,
+    unreachable: BTreeSet<PublicKey>,
     /// The earliest time to poll other workers as witnesses.
     next_witnesses: Time,
     /// The end of the period in which workers may still be reconnecting after this peer's outage.

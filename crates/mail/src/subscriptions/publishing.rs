@@ -16,7 +16,7 @@ use crate::config::Config;
 use crate::envelope::Id;
 use crate::headers::Headers;
 use crate::interface::{Draft, State, Tag};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::copies::Reserved;
 
 /// Shorter bodies are saved with each copy, because a row of their own would save nothing.
@@ -59,7 +59,7 @@ pub(super) struct Omitted {
     /// The same for suspended subscriptions.
     pub(super) suspended: usize,
     /// A member of the closed network that may have, or know of, further subscriptions.
-    pub(super) unknown: Option<Public>,
+    pub(super) unknown: Option<PublicKey>,
 }
 
 /// A subscription that matches a publication.
@@ -92,9 +92,9 @@ struct Plan {
     /// The number of audiences whose copy with the same idempotency key has not failed.
     repeated: usize,
     /// The audiences with full queues, each with a peer whose subscription cannot be suspended.
-    full: Vec<(Public, Members)>,
+    full: Vec<(PublicKey, Members)>,
     /// The peers with full queues whose subscriptions are suspended instead.
-    to_suspend: Vec<Public>,
+    to_suspend: Vec<PublicKey>,
     /// The number of audiences that get no copy for that reason.
     suspended: usize,
 }
@@ -113,7 +113,7 @@ impl<P: Host> Layer<'_, P> {
             (audiences, _) = self.audiences(publish, cx);
             plan = self.plan_copies(tag, &audiences, length, cx.config());
         }
-        let is_short_of_room = |(peer, _): &(Public, Members)| {
+        let is_short_of_room = |(peer, _): &(PublicKey, Members)| {
             self.mail.contacts.has(*peer)
                 && self.mail.has_room_in_queue(*peer, 1, cx.config())
                 && !self
@@ -271,7 +271,7 @@ impl<P: Host> Layer<'_, P> {
     /// Returns false if `peer` would lack room even with an empty outbox and inbox.
     fn could_fit(
         &self,
-        peer: Public,
+        peer: PublicKey,
         audiences: &[Audience],
         length: usize,
         config: &Config,
@@ -380,7 +380,7 @@ pub(super) fn check(publish: &Publish, config: &Config) -> Result<(), TopicError
     Err(TopicError::invalid(why))
 }
 
-fn no_room(topic: &str, peer: Public) -> TopicError {
+fn no_room(topic: &str, peer: PublicKey) -> TopicError {
     let why = format!(
         "nothing was published to {topic:?}, because there is no room for a message to the \
          subscriber {}: allow more time with `wait`, use `skip_full`, or raise the settings \

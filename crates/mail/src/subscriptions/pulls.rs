@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::Time;
 use peerglass_core::internal::Alarm;
 
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The digest of a member that has nothing to pass on.
 pub(super) const NO_RECORDS: u64 = 0;
@@ -15,7 +15,7 @@ pub(super) const NO_RECORDS: u64 = 0;
 pub(super) struct Pulls {
     pub(super) current: Option<Pull>,
     pub(super) alarm: Alarm,
-    candidates: BTreeMap<Public, Source>,
+    candidates: BTreeMap<PublicKey, Source>,
     /// The digests whose records were pulled since the last periodic pull.
     pub(super) pulled: BTreeSet<u64>,
     /// The time of the next periodic pull. `None`: no pull has finished since the start.
@@ -38,7 +38,7 @@ pub(super) struct Digests {
 /// A member that can be asked.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Source {
-    pub(super) peer: Public,
+    pub(super) peer: PublicKey,
     pub(super) digest: u64,
     pub(super) is_private: bool,
     /// Whether it is asked whatever its digest, for the cards and sightings that this omits.

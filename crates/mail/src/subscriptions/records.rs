@@ -9,13 +9,13 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 
 use super::wire::{Interest, Notice, Version};
 use crate::group::Group;
-use crate::keys::{Public, Secret};
+use crate::keys::{PublicKey, Secret};
 use crate::member::Sighting;
 
 const DOMAIN: &str = "mail-member-v1";
 
 /// Returns the first bytes of a key, which sort as the keys do.
-pub(super) fn prefix(key: Public) -> u64 {
+pub(super) fn prefix(key: PublicKey) -> u64 {
     let [a, b, c, d, e, f, g, h, ..] = key.to_bytes();
     u64::from_be_bytes([a, b, c, d, e, f, g, h])
 }
@@ -48,7 +48,7 @@ pub(super) fn sign(notice: &Notice, secret: &Secret, group: Group) -> [u8; 64] {
 }
 
 /// Returns the part of a notice that `owner` has signed, with the signature.
-pub(super) fn verify(notice: &Notice, owner: Public, group: Group) -> Option<Notice> {
+pub(super) fn verify(notice: &Notice, owner: PublicKey, group: Group) -> Option<Notice> {
     let is_valid =
         owner.verify_with_domain(DOMAIN, &signed_bytes(notice, group), &notice.signature?);
     is_valid.then(|| Notice {

@@ -26,7 +26,7 @@ use super::{Host, Layer, Reply, reply};
 use crate::envelope::{Channel, Id};
 use crate::headers::Headers;
 use crate::interface::{Letter, Tag};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::control::Control;
 
 /// Marks the jobs that the application has read, by their numbers in the inbox.
@@ -40,7 +40,7 @@ const SUSPECT_LOSSES: u32 = 3;
 const MAX_CONFLICT_WAIT: Duration = Duration::from_secs(300);
 
 /// A publisher, and whether it is notified only on private paths.
-type Source = (Public, bool);
+type Source = (PublicKey, bool);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Slots {
@@ -51,7 +51,7 @@ pub(super) struct Slots {
     /// The slots of each open subscription, by its id.
     readers: BTreeMap<u64, Reader>,
     /// The publisher, id and outcome of the latest jobs that have left the inbox, oldest first.
-    outcomes: VecDeque<(Public, Id, Outcome)>,
+    outcomes: VecDeque<(PublicKey, Id, Outcome)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -122,12 +122,12 @@ impl Slots {
     }
 
     /// Returns what has become of a job that has left the inbox.
-    fn outcome(&self, from: Public, id: Id) -> Outcome {
+    fn outcome(&self, from: PublicKey, id: Id) -> Outcome {
         let known = (self.outcomes.iter().rev()).find(|it| (it.0, it.1) == (from, id));
         known.map_or(Outcome::Lost, |it| it.2)
     }
 
-    fn remember(&mut self, from: Public, (id, outcome): (Id, Outcome)) {
+    fn remember(&mut self, from: PublicKey, (id, outcome): (Id, Outcome)) {
         if self.outcomes.len() >= MAX_OUTCOMES {
             self.outcomes.pop_front();
         }
@@ -314,7 +314,7 @@ impl<P: Host> Layer<'_, P> {
 
     pub(super) fn send_report(
         &mut self,
-        to: Public,
+        to: PublicKey,
         report: &Report,
         is_private: bool,
         cx: &mut Cx<'_, P>,
@@ -366,7 +366,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Offers a free slot to the next publisher. Returns whether there is one other than `last`.
-    fn offer_slot(&mut self, subscription: u64, last: Public, cx: &mut Cx<'_, P>) -> bool {
+    fn offer_slot(&mut self, subscription: u64, last: PublicKey, cx: &mut Cx<'_, P>) -> bool {
         let reader = self.state.slots.readers.get_mut(&subscription);
         let next = reader.and_then(|it| it.queue.pop_front());
         let Some((to, is_private)) = next.filter(|it| it.0 != last) else {

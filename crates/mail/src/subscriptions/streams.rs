@@ -20,7 +20,7 @@ use super::wire::Version;
 use super::{Host, Layer, Member, Reply, pattern, reply};
 use crate::envelope::{Channel, Id};
 use crate::headers::Headers;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::control::Control;
 
 /// The streams that arrive, by publisher and subscription.
@@ -103,7 +103,7 @@ impl<P: Host> Layer<'_, P> {
 
     pub(super) fn on_batch(
         &mut self,
-        from: Public,
+        from: PublicKey,
         mut batch: Batch,
         is_private: bool,
         cx: &mut Cx<'_, P>,
@@ -265,7 +265,7 @@ impl<P: Host> Layer<'_, P> {
 impl Batch {
     fn into_delivery(
         self,
-        from: Public,
+        from: PublicKey,
         first_id: u128,
         is_private: bool,
         backlog: Backlog,

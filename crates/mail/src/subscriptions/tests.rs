@@ -11,7 +11,7 @@ use crate::headers::Headers;
 use crate::interface::Letter;
 use crate::mail::control::Control;
 use crate::mail::presence::announcement;
-use crate::{Command, Message, Public, Strangers, dialling, endpoint};
+use crate::{Command, Message, PublicKey, Strangers, dialling, endpoint};
 
 /// Returns a publisher with a visitor that has a durable subscription.
 fn publisher(setting: dialling::Request) -> Machine {
@@ -23,7 +23,7 @@ fn publisher(setting: dialling::Request) -> Machine {
 }
 
 /// Adds a visitor with a subscription, and returns its key.
-fn subscribe(host: &mut Machine, number: u8, is_durable: bool) -> Public {
+fn subscribe(host: &mut Machine, number: u8, is_durable: bool) -> PublicKey {
     let interest = Interest {
         pattern: ">".to_owned(),
         is_durable,
@@ -32,11 +32,20 @@ fn subscribe(host: &mut Machine, number: u8, is_durable: bool) -> Public {
     subscribe_with(host, number, interest)
 }
 
-fn subscribe_with(host: &mut Machine, number: u8, interest: Interest) -> Public {
+fn subscribe_with(host: &mut Machine, number: u8, interest: Interest) -> PublicKey {
     let visitor = Machine::new(number);
-    let carrier = 0;
+    let transport = 0;
     let frame = announcement(visitor.endpoint.mail.card(), false);
-    host.call(|it, cx| it.on_message(Peer(number.into()), Message { carrier, frame }, cx));
+    host.call(|it, cx| {
+        it.on_message(
+            Peer(number.into()),
+            Message {
+                carrier: transport,
+                frame,
+            },
+            cx,
+        )
+    });
     let notice = Notice {
         version: (1, 1),
         list: Some(vec![interest]),
@@ -99,9 +108,15 @@ fn a_stream_that_restarts_with_a_new_card_counts_what_was_not_confirmed() {
     (publish.draft.topic, publish.is_public) = ("t".to_owned(), true);
     publish.transient = vec!["a".into(), "b".into()];
     host.request(Request::Publish(publish.clone()).into());
-    let carrier = host.config.carriers[0].name.clone();
+    let transport = host.config.carriers[0].name.clone();
     let address = "elsewhere".to_owned();
-    host.command(Command::Hints(vec![crate::Hint { carrier, address }]).into());
+    host.command(
+        Command::Hints(vec![crate::Hint {
+            carrier: transport,
+            address,
+        }])
+        .into(),
+    );
     host.request(Request::Publish(publish).into());
     let totals = host.endpoint.subscriptions.drops.totals();
     assert_eq!(totals, [("unconfirmed", 2)].into());

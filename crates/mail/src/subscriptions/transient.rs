@@ -27,7 +27,7 @@ use super::waiting::Call;
 use super::wire::of_peer;
 use super::{Host, Layer, Member, Publish, Reply, Timer, TopicError, reply};
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::sample::Sample;
 
 /// The interval between probes while a publication waits.
@@ -146,7 +146,7 @@ impl Outgoing {
     }
 
     /// Clears the stall of a contact's streams, because the contact has responded.
-    pub(super) fn clear_stall(&mut self, peer: Public) {
+    pub(super) fn clear_stall(&mut self, peer: PublicKey) {
         for (member, stream) in self.streams.range_mut(of_peer(peer)) {
             stream.clear_stall();
             self.has_credit |= self.held.contains(member);
@@ -276,7 +276,13 @@ impl<P: Host> Layer<'_, P> {
         self.state.outgoing.queue_blocked(pending, cx);
     }
 
-    fn refuse_transient(&mut self, tag: Tag, publish: &Publish, peer: Public, cx: &mut Cx<'_, P>) {
+    fn refuse_transient(
+        &mut self,
+        tag: Tag,
+        publish: &Publish,
+        peer: PublicKey,
+        cx: &mut Cx<'_, P>,
+    ) {
         self.state.note_dropped(
             DropReason::Refused,
             &publish.draft.topic,

@@ -13,7 +13,7 @@ use super::batch::Batch;
 use super::{Host, Layer, Publish, Reply, reply};
 use crate::envelope::Channel;
 use crate::interface::Tag;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The maximum number of hints between two starts. The mistake shows at the first use of a topic.
 const MAX_HINTS: usize = 256;
@@ -54,7 +54,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Passes a hint to the driver, which knows the handlers.
-    pub(super) fn on_unmatched(&mut self, from: Public, topic: String, cx: &mut Cx<'_, P>) {
+    pub(super) fn on_unmatched(&mut self, from: PublicKey, topic: String, cx: &mut Cx<'_, P>) {
         if !self.is_subscribed_to(&topic) {
             reply(Tag::MAX, Reply::Unmatched(from, topic), cx);
         }

@@ -4,7 +4,7 @@ use peerglass_core::Time;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 
 use super::report::MAX_PREFETCH;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 
 /// The maximum [`size`] of a list. It is sent whole, so it has to fit into a few frames.
 pub(super) const MAX_LIST: usize = 8 << 10;
@@ -13,10 +13,10 @@ pub(super) const OVERHEAD: usize = 16;
 
 /// A peer's key and a subscription id. A publisher stores the subscriber's key here, and a
 /// subscriber the publisher's.
-pub(super) type Member = (Public, u64);
+pub(super) type Member = (PublicKey, u64);
 
 /// Returns the range of the subscriptions of one peer.
-pub(super) const fn of_peer(peer: Public) -> core::ops::RangeInclusive<Member> {
+pub(super) const fn of_peer(peer: PublicKey) -> core::ops::RangeInclusive<Member> {
     (peer, 0)..=(peer, u64::MAX)
 }
 

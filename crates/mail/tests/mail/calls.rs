@@ -3,11 +3,11 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
+use peerglass_core::{Cx, Effect, Outcome, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 use peerglass_mail::endpoint::{self, Endpoint, Headers, Priority, Timer};
 use peerglass_mail::pacing::Report;
 use peerglass_mail::services::{self, Query, Service};
-use peerglass_mail::{Carrier, Command, Config, Event, Mail, Message, Tier};
+use peerglass_mail::{Command, Config, Event, Mail, Message, Tier, TransportInfo};
 
 use crate::world::key;
 
@@ -32,8 +32,8 @@ impl Pair {
             peers: [1, 2].map(|seed| Endpoint::new(Mail::new(&[seed; 32], ""))),
             config: Config {
                 carriers: vec![
-                    Carrier::new("lan", Tier::Direct),
-                    Carrier::new("relay", Tier::Relayed),
+                    TransportInfo::new("lan", Tier::Direct),
+                    TransportInfo::new("relay", Tier::Relayed),
                 ],
                 lan: vec![Peer(0), Peer(1)],
                 ..Config::default()
@@ -63,7 +63,7 @@ impl Pair {
         let mut outcome = Outcome::default();
         let me = Peer(peer as u32);
         let config = &self.config;
-        let peers = Acquaintances::derived(0);
+        let peers = PeerKeys::derived(0);
         let rng = &mut self.rng;
         let mut cx = Cx::new(self.now, me, config, peers, rng, &mut outcome);
         handler(&mut self.peers[peer], &mut cx);
@@ -185,14 +185,24 @@ fn an_oversized_content_type_is_not_sent() {
 }
 
 #[test]
-fn a_carrier_that_never_has_room_is_left_for_another() {
+fn a_transport_that_never_has_room_is_left_for_another() {
     let mut pair = Pair::new();
-    let carrier = 1;
+    let transport = 1;
     let at = vec![Peer(1)];
-    pair.command(0, Command::Announce { carrier, at }, Headers::default());
-    let carrier = 0;
+    pair.command(
+        0,
+        Command::Announce {
+            carrier: transport,
+            at,
+        },
+        Headers::default(),
+    );
+    let transport = 0;
     let has_room = false;
-    let full = endpoint::Command::Link(Report::Room { carrier, has_room });
+    let full = endpoint::Command::Link(Report::Room {
+        carrier: transport,
+        has_room,
+    });
     pair.call(0, |peer, cx| peer.on_command(full, cx));
     pair.ask(false, Headers::default());
     pair.wait(Duration::from_secs(9));

@@ -7,7 +7,6 @@
 
 mod calls;
 mod cards;
-mod carriers;
 mod clocks;
 mod endurance;
 mod friends;
@@ -18,5 +17,6 @@ mod random_commands;
 mod requests;
 mod strangers;
 mod timeouts;
+mod transports;
 mod window;
 mod world;

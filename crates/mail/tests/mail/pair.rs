@@ -4,7 +4,7 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
+use peerglass_core::{Cx, Effect, Outcome, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 use peerglass_mail::{Command, Config, Draft, Event, Mail, Message, Timer};
 
 use crate::world::{App, key};
@@ -156,7 +156,7 @@ impl Pair {
         let mut outcome = Outcome::default();
         let now = machine.clock;
         let me = Peer(peer as u32);
-        let known = Acquaintances::derived(0);
+        let known = PeerKeys::derived(0);
         let mut cx = Cx::new(now, me, &self.config, known, &mut self.rng, &mut outcome);
         handler(&mut machine.mail, &mut cx);
         for save in outcome.saves {

@@ -1,4 +1,4 @@
-//! Simulated peers with several carriers between them.
+//! Simulated peers with several transports between them.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use peerglass_core::{Peer, Time};
 use peerglass_mail::{
-    Carrier, Command, Config, Draft, Event, Hint, Id, Letter, Mail, Path, Places, Public, State,
-    Tier, Wire,
+    Command, Config, Draft, Event, Hint, Id, Letter, Mail, Path, Places, PublicKey, State, Tier,
+    TransportInfo, Wire,
 };
 use peerglass_record::{Capture, Counting};
 use peerglass_sim::{
-    Detection, Frames, Host, HostCx, Impairment, Latency, LinkFault, Loss, Meddling, Network,
+    Detection, Frames, Host, HostCx, Impairment, Interception, Latency, LinkFault, Loss, Network,
     PeerFault, Simulation, Start,
 };
 
@@ -91,9 +91,12 @@ struct PeerNumbers;
 
 impl Places for PeerNumbers {
     fn find(&self, hint: &Hint) -> Option<Path> {
-        let carrier = NAMES.iter().position(|name| *name == hint.carrier)? as u8;
+        let transport = NAMES.iter().position(|name| *name == hint.carrier)? as u8;
         let peer = Peer(hint.address.parse().ok()?);
-        Some(Path { carrier, peer })
+        Some(Path {
+            carrier: transport,
+            peer,
+        })
     }
 }
 
@@ -102,14 +105,14 @@ pub(crate) const LAN: u8 = 0;
 pub(crate) const RELAY: u8 = 1;
 
 pub(crate) fn config() -> Config {
-    let relay = Carrier {
+    let relay = TransportInfo {
         is_private: true,
         typical: Duration::from_millis(100),
         patience: Duration::from_secs(2),
-        ..Carrier::new(NAMES[1], Tier::Relayed)
+        ..TransportInfo::new(NAMES[1], Tier::Relayed)
     };
     Config {
-        carriers: vec![Carrier::new(NAMES[0], Tier::Direct), relay],
+        carriers: vec![TransportInfo::new(NAMES[0], Tier::Direct), relay],
         places: Arc::new(PeerNumbers),
         ..Config::default()
     }
@@ -242,14 +245,19 @@ impl World {
         self.announce_on_lan(peer);
     }
 
-    /// Applies `fault` to a carrier's frames, from second `from` until second `until`.
-    pub(crate) fn inject_fault(&mut self, carrier: u8, fault: LinkFault, [from, until]: [u64; 2]) {
+    /// Applies `fault` to a transport's frames, from second `from` until second `until`.
+    pub(crate) fn inject_fault(
+        &mut self,
+        transport: u8,
+        fault: LinkFault,
+        [from, until]: [u64; 2],
+    ) {
         let (from, until) = (Time::from_secs(from), Time::from_secs(until));
         self.sim.tap(Arc::new(move |packet| {
-            let is_carrier = packet.message.carrier == carrier;
+            let is_transport = packet.message.carrier == transport;
             let is_time = packet.time >= from && packet.time < until;
-            (is_carrier && is_time)
-                .then_some(Meddling::Fault(fault))
+            (is_transport && is_time)
+                .then_some(Interception::Fault(fault))
                 .into_iter()
                 .collect()
         }));
@@ -273,6 +281,6 @@ impl World {
 }
 
 /// Returns a peer's public key.
-pub(crate) fn key(peer: u32) -> Public {
+pub(crate) fn key(peer: u32) -> PublicKey {
     Mail::identity(&[peer as u8 + 1; 32])
 }

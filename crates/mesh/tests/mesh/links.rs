@@ -84,7 +84,7 @@ fn notifications_that_reach_every_central_duplicate_nothing() {
     let mut world = World::new(4);
     world.sim.tap(std::sync::Arc::new(|view| {
         let centrals = (0..3).filter(|_| view.from == peer(3));
-        let copy = |to| peerglass_sim::Meddling::Inject {
+        let copy = |to| peerglass_sim::Interception::Inject {
             to: peer(to),
             message: view.message.clone(),
         };

@@ -1,6 +1,6 @@
 //! The saved state: its format stays readable, and damage causes no panic.
 
-use peerglass_core::{Acquaintances, Cx, Peer, Protocol, Rng, Save, Saved, Time};
+use peerglass_core::{Cx, Peer, PeerKeys, Protocol, Rng, Save, Saved, Time};
 use peerglass_mesh::Mesh;
 
 use crate::world::{World, config, peer};
@@ -9,7 +9,7 @@ fn restore(saved: &Saved) -> Option<Mesh> {
     let config = config();
     let mut rng = Rng::new(1);
     let mut effects = Vec::new();
-    let peers = Acquaintances::derived(1);
+    let peers = PeerKeys::derived(1);
     let mut cx = Cx::new(Time::ZERO, Peer(0), &config, peers, &mut rng, &mut effects);
     Mesh::restore(saved, &mut cx)
 }

@@ -10,7 +10,7 @@ use peerglass_mesh::wire::{Announce, Identity, Packet, kind};
 use peerglass_mesh::{Command, Config, Event, Mesh, PeerId, Raw};
 use peerglass_record::Off;
 use peerglass_sim::{
-    Detection, Frames, Host, HostCx, Latency, LinkFault, Loss, Meddling, Network, PeerFault,
+    Detection, Frames, Host, HostCx, Interception, Latency, LinkFault, Loss, Network, PeerFault,
     Simulation, Start,
 };
 
@@ -168,7 +168,7 @@ impl World {
     ) {
         self.sim.tap(Arc::new(move |view| {
             let chosen = Packet::decode(view.message.bytes()).filter(&is_chosen);
-            Vec::from_iter(chosen.map(|_| Meddling::Fault(fault)))
+            Vec::from_iter(chosen.map(|_| Interception::Fault(fault)))
         }));
     }
 

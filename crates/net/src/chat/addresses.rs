@@ -7,11 +7,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use peerglass_chat::Hosts;
 use peerglass_core::Peer;
-use peerglass_mail::Public;
+use peerglass_mail::PublicKey;
 
 use super::legacy::id_of;
-use crate::carrier::Address;
 use crate::handles::Handles;
+use crate::transport::Address;
 use crate::udp::Interface;
 
 /// The UDP port that all LSNP programs share.
@@ -28,7 +28,7 @@ pub(crate) enum ChatAddress {
     /// On the LAN.
     Lan(SocketAddrV4),
     /// A contact of the `Net`.
-    Remote(Public),
+    Remote(PublicKey),
     /// A remote friend who runs version 0.1.0, at a libp2p address.
     Legacy(Address),
 }
@@ -129,7 +129,7 @@ impl Addresses {
     }
 
     /// Notes the key and the libp2p peer ID by which remote friends know this peer.
-    pub(crate) fn set_ids(&self, key: Public, id: &str) {
+    pub(crate) fn set_ids(&self, key: PublicKey, id: &str) {
         self.write(|table| {
             table.remote_host = ChatAddress::Remote(key).host();
             table.legacy_host = ChatAddress::Legacy(id.into()).host();
@@ -241,7 +241,7 @@ mod tests {
     #[test]
     fn a_remote_friend_is_known_by_a_key_or_a_peer_id() {
         let addresses = Addresses::new(4000);
-        let [me, friend] = [0, 1].map(|byte| Public::from_bytes([byte; 32]));
+        let [me, friend] = [0, 1].map(|byte| PublicKey::from_bytes([byte; 32]));
         addresses.set_ids(me, "12D3KooWabcdefghijkl");
         let remote = addresses.handle_of(ChatAddress::Remote(friend)).unwrap();
         assert_eq!(addresses.mine(ME, remote), "66687aadf862");

@@ -25,8 +25,8 @@ use thiserror::Error;
 
 use super::envelope::Pass;
 use super::legacy::id_of;
-use crate::carrier::Address;
-use crate::carriers::libp2p::is_address;
+use crate::transport::Address;
+use crate::transports::libp2p::is_address;
 
 /// The prefix of every invitation.
 const PREFIX: &str = "pgi1";

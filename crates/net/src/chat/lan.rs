@@ -43,10 +43,10 @@ use super::addresses::{Addresses, ChatAddress, ME, PORT};
 use super::invitation::Invitation;
 use super::received;
 use super::transfers::{self, Transfers};
-use crate::carriers::Libp2pError;
 use crate::handles::held_by;
 use crate::host::{Host, Policy, start_or_restore};
 use crate::log::TARGET;
+use crate::transports::Libp2pError;
 use crate::udp::{Interface, Sockets, interfaces};
 
 /// The interval between checks of whether the machine has joined another network.

@@ -13,23 +13,23 @@ use std::future::poll_fn;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use peerglass_mail::Public;
+use peerglass_mail::PublicKey;
 use peerglass_node::{Node, RunError};
 
-use crate::carrier::{Address, Carrier, Signal};
-use crate::carriers::Libp2p;
+use crate::transport::{Address, Signal, Transport};
+use crate::transports::Libp2p;
 
 /// Maximum number of friends.
 const CAPACITY: usize = 256;
 
 pub(super) struct Legacy {
-    carrier: Libp2p,
+    transport: Libp2p,
     pub(super) node: Node,
     /// The addresses of the node, once they are known.
     pub(super) address: Option<Address>,
     friends: Vec<Address>,
     /// The trusted friends who have announced themselves in this run. Only the user can add keys.
-    trusted: BTreeMap<Public, Address>,
+    trusted: BTreeMap<PublicKey, Address>,
     /// The IDs of the friends who have upgraded in this run. Their late datagrams do not add them
     /// again.
     upgraded: BTreeSet<String>,
@@ -47,7 +47,7 @@ impl Legacy {
         // Without the file there are no friends yet.
         let text = std::fs::read_to_string(&file).unwrap_or_default();
         Ok(Self {
-            carrier: Libp2p::for_kind("lsnp", node.clone(), Some(folder)).await?,
+            transport: Libp2p::for_kind("lsnp", node.clone(), Some(folder)).await?,
             node,
             address: None,
             friends: text.lines().take(CAPACITY).map(Address::from).collect(),
@@ -59,12 +59,12 @@ impl Legacy {
 
     /// Waits for the next signal of the transport.
     pub(super) async fn next(&mut self) -> Signal {
-        poll_fn(|cx| self.carrier.poll(cx)).await
+        poll_fn(|cx| self.transport.poll(cx)).await
     }
 
     /// Returns the node's peer ID.
     pub(super) fn id(&self) -> &str {
-        self.carrier.id()
+        self.transport.id()
     }
 
     pub(super) fn friends(&self) -> &[Address] {
@@ -91,7 +91,7 @@ impl Legacy {
     }
 
     /// Notes that the owner of `key`, to whom the user has written, is at `address`.
-    pub(super) fn trust(&mut self, key: Public, address: &Address) {
+    pub(super) fn trust(&mut self, key: PublicKey, address: &Address) {
         self.trusted.insert(key, Arc::clone(address));
     }
 
@@ -100,7 +100,7 @@ impl Legacy {
     }
 
     /// Returns whether the friend at `address` is trusted, owns `key` and has not upgraded yet.
-    pub(super) fn may_upgrade(&self, key: Public, address: &str) -> bool {
+    pub(super) fn may_upgrade(&self, key: PublicKey, address: &str) -> bool {
         let trusted = self.trusted.get(&key);
         trusted.is_some_and(|it| id_of(it) == id_of(address)) && self.position(address).is_some()
     }
@@ -115,7 +115,7 @@ impl Legacy {
     }
 
     pub(super) fn send(&mut self, to: &Address, frame: Vec<u8>) -> Result<(), String> {
-        self.carrier.send(to, frame)
+        self.transport.send(to, frame)
     }
 
     fn position(&self, address: &str) -> Option<usize> {

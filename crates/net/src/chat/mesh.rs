@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, Instant};
 
 use peerglass_chat::account::{Account, user_id};
-use peerglass_chat::keys::Public;
+use peerglass_chat::keys::PublicKey;
 use peerglass_chat::{Command, Contact, Delivery, Details, Event, What, Who};
 use peerglass_mesh::radio::Radio;
 use peerglass_mesh::{self as protocol, MAX_PRIVATE_TEXT, MAX_PUBLIC_TEXT, PeerId, Profile};
@@ -54,7 +54,7 @@ pub struct MeshChat {
     driver: Driver,
     account: Account,
     /// The keys of the peers that are present.
-    present: BTreeMap<PeerId, Public>,
+    present: BTreeMap<PeerId, PublicKey>,
     /// Read receipts, which follow the account's events.
     receipts: VecDeque<MeshNotice>,
     /// Posts that wait for `rate_limit`, oldest first.
@@ -207,7 +207,7 @@ impl MeshChat {
     /// Returns the key of the one known peer that `name` means.
     #[doc(hidden)]
     #[must_use]
-    pub fn find(&self, name: &str) -> Option<Public> {
+    pub fn find(&self, name: &str) -> Option<PublicKey> {
         self.account.find(name).ok()
     }
 
@@ -476,14 +476,14 @@ impl MeshChat {
     }
 
     /// Returns the key of `peer` if the entry is for it. Any peer can send a receipt for any id.
-    fn receiver(&self, entry: u64, peer: PeerId) -> Option<Public> {
+    fn receiver(&self, entry: u64, peer: PeerId) -> Option<PublicKey> {
         let receiver = self.account.receiver(entry);
         receiver.filter(|key| id_of(*key) == peer)
     }
 
     /// Adds a peer to the account if there is room, and returns its key.
-    fn learn(&mut self, peer: &Profile) -> Public {
-        let key = Public::from_bytes(peer.noise_key);
+    fn learn(&mut self, peer: &Profile) -> PublicKey {
+        let key = PublicKey::from_bytes(peer.noise_key);
         let host = peer.id.to_string();
         let now = system_time();
         self.account.learn(key, &peer.nickname, &host, now);
@@ -503,7 +503,7 @@ impl std::fmt::Debug for MeshChat {
     }
 }
 
-fn id_of(key: Public) -> PeerId {
+fn id_of(key: PublicKey) -> PeerId {
     PeerId::of(&key.to_bytes())
 }
 

@@ -15,15 +15,15 @@ use std::time::Duration;
 
 use peerglass_chat::remote::Request;
 use peerglass_chat::{Message, keys};
-use peerglass_mail::{Card, Public};
+use peerglass_mail::{Card, PublicKey};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::envelope::{self, Pass, TOPIC};
 use super::invitation::Friend;
 use super::send_queue::{Job, Report, SendQueue};
-use crate::carriers::covert::Covert;
 use crate::connect::Problems;
+use crate::transports::covert::Covert;
 use crate::{Item, Net, Received, Stopped};
 
 /// The time for which a datagram is retransmitted.
@@ -46,7 +46,7 @@ pub(super) struct Remote {
     /// The pass of this user's invitation.
     pass: Pass,
     /// The remote contacts, each with the pass to put in envelopes to it.
-    contacts: BTreeMap<Public, Pass>,
+    contacts: BTreeMap<PublicKey, Pass>,
     send_queue: SendQueue,
     datagrams: JoinSet<()>,
 }
@@ -91,11 +91,11 @@ impl Remote {
         }
     }
 
-    pub(super) fn contacts(&self) -> impl Iterator<Item = Public> {
+    pub(super) fn contacts(&self) -> impl Iterator<Item = PublicKey> {
         self.contacts.keys().copied()
     }
 
-    pub(super) fn is_contact(&self, key: Public) -> bool {
+    pub(super) fn is_contact(&self, key: PublicKey) -> bool {
         self.contacts.contains_key(&key)
     }
 
@@ -109,13 +109,13 @@ impl Remote {
     }
 
     /// Removes a remote contact, with the messages that wait for it.
-    pub(super) fn remove(&mut self, key: Public) {
+    pub(super) fn remove(&mut self, key: PublicKey) {
         self.contacts.remove(&key);
         self.net.remove(key);
     }
 
     /// Sends a message that is useless to an offline receiver, as a request.
-    pub(super) fn send_datagram(&mut self, to: Public, message: &Message) -> Result<(), String> {
+    pub(super) fn send_datagram(&mut self, to: PublicKey, message: &Message) -> Result<(), String> {
         while self.datagrams.try_join_next().is_some() {}
         if self.datagrams.len() >= MAX_DATAGRAMS {
             return Err("too many datagrams are in flight".to_owned());
@@ -160,18 +160,18 @@ impl Remote {
         self.net.close().await;
     }
 
-    fn wrap(&self, to: Public, message: &Message) -> Vec<u8> {
+    fn wrap(&self, to: PublicKey, message: &Message) -> Vec<u8> {
         let pass = self.contacts.get(&to).copied().unwrap_or_default();
         envelope::encode(&pass, message)
     }
 }
 
 /// Returns a key of the chat as the `Net`'s type.
-pub(super) fn net_key(key: keys::Public) -> Public {
-    Public::from_bytes(key.to_bytes())
+pub(super) fn net_key(key: keys::PublicKey) -> PublicKey {
+    PublicKey::from_bytes(key.to_bytes())
 }
 
 /// Returns a key of the `Net` as the chat's type.
-pub(super) fn chat_key(key: Public) -> keys::Public {
-    keys::Public::from_bytes(key.to_bytes())
+pub(super) fn chat_key(key: PublicKey) -> keys::PublicKey {
+    keys::PublicKey::from_bytes(key.to_bytes())
 }

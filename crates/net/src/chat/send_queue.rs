@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use peerglass_mail::{Public, State};
+use peerglass_mail::{PublicKey, State};
 use tokio::sync::mpsc;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};
@@ -21,9 +21,9 @@ const LINGER: Duration = Duration::from_secs(4);
 /// Work for the task.
 pub(super) enum Job {
     /// Sends a message. It has an entry in the history unless it is an acknowledgement.
-    Send(Public, Option<u64>, Message),
+    Send(PublicKey, Option<u64>, Message),
     /// Cancels the message of an entry.
-    Cancel(Public, u64),
+    Cancel(PublicKey, u64),
     /// Removes a message from the inbox.
     Accept(Received),
 }
@@ -31,9 +31,13 @@ pub(super) enum Job {
 /// The delivery outcome of a history entry's message.
 pub(super) enum Report {
     /// The relay `by` has stored it for forwarding.
-    Held { entry: u64, to: Public, by: Public },
+    Held {
+        entry: u64,
+        to: PublicKey,
+        by: PublicKey,
+    },
     /// The outbox has no room for it.
-    Rejected { entry: u64, to: Public },
+    Rejected { entry: u64, to: PublicKey },
 }
 
 pub(super) struct SendQueue {
@@ -72,7 +76,7 @@ async fn run(
     mut jobs: mpsc::UnboundedReceiver<Job>,
     to_chat: mpsc::UnboundedSender<Report>,
 ) {
-    let mut open = BTreeMap::<(Public, u64), Sent>::new();
+    let mut open = BTreeMap::<(PublicKey, u64), Sent>::new();
     let mut watchers = JoinSet::new();
     let mut last_sent = Instant::now();
     while let Some(job) = jobs.recv().await {

@@ -20,7 +20,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinHandle;
 
 use super::received;
-use crate::carriers::libp2p::ports;
+use crate::transports::libp2p::ports;
 
 /// Files in a transfer's folder: the two nodes' secret, and the name chosen for the download.
 const INVITATION: &str = "invitation";

@@ -5,12 +5,12 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
 
 use peerglass_core::{pasted, redact};
-use peerglass_mail::{Card, Hint, Public, card};
+use peerglass_mail::{Card, Hint, PublicKey, card};
 use peerglass_node::Multiaddr;
 
 use super::{ConnectError, ErrorKind};
-use crate::carriers::covert::line;
-use crate::carriers::tor::is_onion;
+use crate::transports::covert::line;
+use crate::transports::tor::is_onion;
 
 /// Maximum length of an address, in bytes.
 const MAX_ADDRESS_LEN: usize = 1_024;
@@ -22,7 +22,7 @@ const MAX_ADDRESS_LEN: usize = 1_024;
 /// | `ws://host:8008`, `wss://host/path` | `websocket` |
 /// | `/ip4/192.0.2.1/tcp/4001`, with or without `/p2p/ID` | `libp2p` |
 /// | `host:8008` | both of these, whichever answers |
-/// | an [access line](crate::carriers::covert), which is shown without its secrets | `websocket` |
+/// | an [access line](crate::transports::covert), which is shown without its secrets | `websocket` |
 /// | `NAME.onion` | `tor` |
 /// | `NAME://ADDRESS` | the one called `NAME`, such as `ble`, `tor` or `mix` |
 /// | a card, or the key of a contact | all for which the card has an address |
@@ -31,7 +31,7 @@ pub struct Target(pub(crate) Kind);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
-    Key(Public),
+    Key(PublicKey),
     Card(Card),
     Address {
         text: String,
@@ -62,7 +62,7 @@ impl FromStr for Target {
 
     fn from_str(text: &str) -> Result<Self, ConnectError> {
         let (text, bare) = (text.trim(), pasted::trim(text));
-        if let Some(key) = Public::parse(&bare) {
+        if let Some(key) = PublicKey::parse(&bare) {
             return Ok(Self(Kind::Key(key)));
         }
         if pasted::has_prefix(text, card::PREFIX) && !bare.contains(':') {
@@ -230,9 +230,9 @@ fn reject_login(text: &str) -> Result<(), &'static str> {
     }
 }
 
-fn hint(carrier: &str, address: impl Into<String>) -> Hint {
+fn hint(transport: &str, address: impl Into<String>) -> Hint {
     Hint {
-        carrier: carrier.to_owned(),
+        carrier: transport.to_owned(),
         address: address.into(),
     }
 }

@@ -4,7 +4,7 @@ use std::task::{Context, Waker};
 
 use peerglass_mail::pacing::Report;
 
-use crate::carrier::Carrier;
+use crate::transport::Transport;
 
 /// The state of one transport, as last reported to the endpoint.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,24 +25,30 @@ impl LinkMonitor {
     /// Reports changes in the rate and back-pressure of the transport with this number.
     pub(super) fn poll(
         &mut self,
-        (carrier, link): (u8, &mut dyn Carrier),
+        (transport, link): (u8, &mut dyn Transport),
         cx: &mut Context<'_>,
         mut report: impl FnMut(Report),
     ) {
         let rate = link.rate();
         if rate != self.rate {
             self.rate = rate;
-            report(Report::Rate { carrier, rate });
+            report(Report::Rate {
+                carrier: transport,
+                rate,
+            });
         }
         if self.awaits_room && link.poll_ready(cx).is_ready() {
             self.awaits_room = false;
             let has_room = true;
-            report(Report::Room { carrier, has_room });
+            report(Report::Room {
+                carrier: transport,
+                has_room,
+            });
         }
     }
 
     /// Returns whether the transport has room for a frame that the endpoint has released.
-    pub(super) fn admits(&mut self, link: &mut dyn Carrier) -> bool {
+    pub(super) fn admits(&mut self, link: &mut dyn Transport) -> bool {
         // A no-op waker is enough: if the transport is full, `poll` registers the driver's waker.
         let cx = &mut Context::from_waker(Waker::noop());
         let has_room = link.poll_ready(cx).is_ready();
@@ -55,11 +61,11 @@ impl LinkMonitor {
 /// Polls the monitor of each transport.
 pub(super) fn poll_all(
     monitors: &mut [LinkMonitor],
-    carriers: &mut [Box<dyn Carrier>],
+    transports: &mut [Box<dyn Transport>],
     cx: &mut Context<'_>,
     mut report: impl FnMut(Report),
 ) {
-    for ((number, carrier), monitor) in (0..).zip(carriers).zip(monitors) {
-        monitor.poll((number, carrier.as_mut()), cx, &mut report);
+    for ((number, transport), monitor) in (0..).zip(transports).zip(monitors) {
+        monitor.poll((number, transport.as_mut()), cx, &mut report);
     }
 }

@@ -5,7 +5,7 @@
 //! Text from peers is logged with `Debug`, which escapes it.
 
 use peerglass_mail::endpoint::Headers;
-use peerglass_mail::{Event, Public, State, Unanswered};
+use peerglass_mail::{Event, PublicKey, State, Unanswered};
 use tracing::field::display;
 use tracing::{debug, info};
 
@@ -13,11 +13,11 @@ use tracing::{debug, info};
 pub(crate) const TARGET: &str = "peerglass::net";
 
 /// Logs an event of the peer `me`. Without a subscriber, no field is evaluated.
-pub(crate) fn trace(me: Public, event: &Event, headers: &Headers) {
+pub(crate) fn trace(me: PublicKey, event: &Event, headers: &Headers) {
     let id = headers.id.map(display);
     let content_type = headers.content_type.as_ref();
     let content_type = content_type.map(tracing::field::debug);
-    let received = |what: &str, from: &Public, topic: &str, bytes: usize| {
+    let received = |what: &str, from: &PublicKey, topic: &str, bytes: usize| {
         debug!(
             target: TARGET,
             peer = %me.short(), id, from = %from.short(), ?topic, bytes, content_type,

@@ -28,10 +28,10 @@ use peerglass_wired::runtime::Output;
 
 use super::MeshError;
 use super::links::Links;
-use crate::carriers::overflows::Overflows;
 use crate::clock::Clock;
 use crate::host::{Host, Policy, start_or_restore};
 use crate::log::TARGET;
+use crate::transports::overflows::Overflows;
 
 /// Maximum number of radio events, and of timers, that are handled before one disk write.
 const MAX_BATCH: usize = 32;

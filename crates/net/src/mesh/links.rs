@@ -8,7 +8,7 @@ use peerglass_core::Peer;
 use peerglass_mesh::Command;
 use peerglass_mesh::radio::{LinkId, Radio, RadioEvent};
 
-use crate::carriers::overflows::Overflows;
+use crate::transports::overflows::Overflows;
 
 /// Maximum number of writes that wait for one link. The protocol stops writing to a busy link, so
 /// only those of one batch end up here.

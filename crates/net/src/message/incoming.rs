@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use peerglass_mail::endpoint::{self, Headers, Priority};
 use peerglass_mail::subscriptions::Delivery;
-use peerglass_mail::{Command, Id, Letter, Public, flow};
+use peerglass_mail::{Command, Id, Letter, PublicKey, flow};
 use tokio::sync::{mpsc, watch};
 use tracing::{debug, info, warn};
 
@@ -47,7 +47,7 @@ impl From<Incoming> for Item {
 /// The fields that messages, requests and broadcasts share.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Content {
-    from: Public,
+    from: PublicKey,
     id: Id,
     topic: String,
     payload: Payload,
@@ -55,7 +55,7 @@ struct Content {
 }
 
 impl Content {
-    fn new(from: Public, topic: String, body: Bytes, headers: Headers) -> Self {
+    fn new(from: PublicKey, topic: String, body: Bytes, headers: Headers) -> Self {
         Self {
             from,
             id: id_of(&headers),
@@ -105,7 +105,7 @@ impl Received {
 
     /// Returns the authenticated sender.
     #[must_use]
-    pub fn from(&self) -> Public {
+    pub fn from(&self) -> PublicKey {
         self.content.from
     }
 
@@ -230,7 +230,7 @@ impl Question {
     pub(crate) fn new(
         calls: mpsc::UnboundedSender<Call>,
         number: u64,
-        from: Public,
+        from: PublicKey,
         topic: String,
         body: Bytes,
         headers: Headers,
@@ -252,7 +252,7 @@ impl Question {
 
     /// Returns the authenticated requester.
     #[must_use]
-    pub fn from(&self) -> Public {
+    pub fn from(&self) -> PublicKey {
         self.content.from
     }
 
@@ -345,13 +345,13 @@ impl fmt::Debug for Question {
 pub struct ReceivedBroadcast(Content);
 
 impl ReceivedBroadcast {
-    pub(crate) fn new(from: Public, topic: String, body: Bytes, headers: Headers) -> Self {
+    pub(crate) fn new(from: PublicKey, topic: String, body: Bytes, headers: Headers) -> Self {
         Self(Content::new(from, topic, body, headers))
     }
 
     /// Returns the authenticated sender.
     #[must_use]
-    pub fn from(&self) -> Public {
+    pub fn from(&self) -> PublicKey {
         self.0.from
     }
 

@@ -12,8 +12,8 @@ use super::MixError;
 use super::files::random;
 use super::link::Input;
 use super::links::{Links, Listener};
-use crate::carriers::overflows::Overflows;
 use crate::host::Host;
+use crate::transports::overflows::Overflows;
 
 /// A client's own handle, which no node has.
 const CLIENT: Peer = Peer(u32::MAX);

@@ -17,8 +17,8 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::link::{Input, Inputs, Link};
-use crate::carriers::overflows::Overflows;
 use crate::log::TARGET;
+use crate::transports::overflows::Overflows;
 
 /// The maximum number of clients. With the nodes, they fit the usual limit of 1,024 open files.
 const MAX_CLIENTS: usize = 640;

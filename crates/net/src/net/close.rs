@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use peerglass_mail::endpoint::{Reply, Request};
-use peerglass_mail::{Contact, Public};
+use peerglass_mail::{Contact, PublicKey};
 
 use super::{Net, Stopped};
 use crate::dispatcher::Call;
@@ -83,7 +83,7 @@ impl Net {
             }
             self.sleep(POLL).await;
         };
-        let mut pinged: BTreeSet<Public> = contacts.iter().map(|it| it.card.key).collect();
+        let mut pinged: BTreeSet<PublicKey> = contacts.iter().map(|it| it.card.key).collect();
         let mut pings: FuturesUnordered<_> =
             pinged.iter().map(|key| self.ping(*key, linger)).collect();
         loop {
@@ -110,7 +110,7 @@ impl Net {
     }
 
     /// Returns the contacts that are still being sent a response or transient publications.
-    async fn answering(&self) -> Result<Vec<Public>, Stopped> {
+    async fn answering(&self) -> Result<Vec<PublicKey>, Stopped> {
         let mut replies = self.submit(Request::Answering);
         loop {
             if let Reply::Answering(contacts) = replies.next().await? {
@@ -120,7 +120,7 @@ impl Net {
     }
 
     /// Returns `key` when that contact has answered or the request has failed.
-    async fn ping(&self, key: Public, timeout: Duration) -> Public {
+    async fn ping(&self, key: PublicKey, timeout: Duration) -> PublicKey {
         // A request with an empty topic is a ping, which the remote endpoint answers without its
         // application.
         let _ = self.ask(key, "", Bytes::new(), timeout, true).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use peerglass_mail::endpoint::Priority;
-use peerglass_mail::{Id, Public, Unanswered};
+use peerglass_mail::{Id, PublicKey, Unanswered};
 use thiserror::Error;
 
 use super::{AskError, DEFAULT_TIMEOUT, Net};
@@ -125,7 +125,11 @@ impl Net {
     /// # Errors
     ///
     /// Fails if the request is too large, is refused, or is not answered in time.
-    pub async fn request_with(&self, to: Public, request: Request) -> Result<Answer, RequestError> {
+    pub async fn request_with(
+        &self,
+        to: PublicKey,
+        request: Request,
+    ) -> Result<Answer, RequestError> {
         let fits = request.payload.check_len(self.max_request);
         let is_private = request.is_private;
         let lacks_topic = request.topic.is_empty() && !request.payload.body().is_empty();
@@ -156,7 +160,7 @@ impl Net {
     /// Sends a request. A failure comes with the request's id, if it got one.
     pub(super) async fn exchange(
         &self,
-        to: Public,
+        to: PublicKey,
         request: Request,
     ) -> Result<Answer, (Option<Id>, AskError)> {
         let answered = self.dispatch(|reply| Call::Exchange { to, request, reply });

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_mail::{Public, endpoint, flow};
+use peerglass_mail::{PublicKey, endpoint, flow};
 
 use super::{Net, SendError, Sent};
 use crate::dispatcher::Call;
@@ -25,7 +25,7 @@ impl Net {
     /// peer stops.
     pub async fn send_waiting(
         &self,
-        to: Public,
+        to: PublicKey,
         message: impl Into<Message>,
         timeout: impl Into<Option<Duration>>,
     ) -> Result<Sent, SendError> {

@@ -10,9 +10,9 @@ use serde::Deserialize;
 use super::Settings;
 use super::syntax::{from_toml, from_yaml, line_in_yaml};
 use super::transports::Libp2pKeys;
-use crate::carriers::websocket;
-use crate::carriers::{ble, mix, tor};
 use crate::error::SettingsError;
+use crate::transports::websocket;
+use crate::transports::{ble, mix, tor};
 
 /// The prefix of the environment variables.
 const ENVIRONMENT: &str = "PEERGLASS_NET_";
@@ -65,11 +65,11 @@ pub(super) struct Tables {
 impl Tables {
     /// Returns the requests that apply the tables to a peer with these transports. Credits come
     /// first, so that nothing is forwarded without its allowance.
-    pub(super) fn requests(self, carriers: &[String]) -> Result<Vec<Request>, SettingsError> {
+    pub(super) fn requests(self, transports: &[String]) -> Result<Vec<Request>, SettingsError> {
         let tables = [
             self.credits.map(|keys| keys.requests()),
             self.retry.map(|keys| keys.requests()),
-            self.gateway.map(|keys| keys.requests(carriers)),
+            self.gateway.map(|keys| keys.requests(transports)),
         ];
         let tables: Result<Vec<_>, _> = tables.into_iter().flatten().collect();
         Ok(tables?.into_iter().flatten().collect())

@@ -93,7 +93,7 @@ fn the_environment_overrides_a_file() {
     };
     let settings = read(file).unwrap().variables(variable).unwrap();
     assert_eq!(settings.transports.names, ["websocket", "libp2p"]);
-    let crate::carriers::websocket::Keys { listen, proxy, .. } = settings.transports.websocket;
+    let crate::transports::websocket::Keys { listen, proxy, .. } = settings.transports.websocket;
     assert_eq!(listen.as_deref(), Some("0.0.0.0:80"));
     assert_eq!(proxy.as_deref(), Some("http://b:2"));
 }
@@ -145,12 +145,14 @@ fn errors_name_the_allowed_values() {
 #[tokio::test]
 async fn a_proxy_under_another_key_is_refused_without_its_password() {
     for proxy in ["http://u:SECRET@a:1", "a:1:u:SECRET"] {
-        for (carrier, line) in [
+        for (transport, line) in [
             ("websocket", format!("listen = {proxy:?}")),
             ("websocket", format!("address = {proxy:?}")),
             ("libp2p", format!("listen = [{proxy:?}]")),
         ] {
-            let settings = read(&format!("carriers = [{carrier:?}]\n[{carrier}]\n{line}"));
+            let settings = read(&format!(
+                "carriers = [{transport:?}]\n[{transport}]\n{line}"
+            ));
             let error = settings.unwrap().start().await.unwrap_err().to_string();
             assert!(
                 error.contains("***") && !error.contains("SECRET"),

@@ -8,10 +8,10 @@ use peerglass_core::redact;
 use peerglass_node::{Multiaddr, Node, Options};
 use serde::Deserialize;
 
-use crate::carrier::Carrier;
-use crate::carriers::{Anywhere, Lan, Libp2p, ble, mix, tor, websocket};
 use crate::error::{OpenError, SettingsError, invalid};
 use crate::mode::{Mode, PLAIN};
+use crate::transport::Transport;
+use crate::transports::{Anywhere, Lan, Libp2p, ble, mix, tor, websocket};
 
 /// The names of the built-in transports.
 const BUILT_IN: [&str; 7] = [
@@ -30,7 +30,7 @@ pub(super) struct Transports {
     /// The selected transports, in order of preference.
     pub(super) names: Vec<String>,
     /// The transports that were added in code.
-    pub(super) added: Vec<Box<dyn Carrier>>,
+    pub(super) added: Vec<Box<dyn Transport>>,
     /// The names of added transports that failed to start, each with the reason.
     pub(super) failed: Vec<(String, String)>,
     /// The transports that [`Transports::listen`] has enabled.
@@ -48,7 +48,7 @@ pub(super) struct Transports {
 
 /// The started transports.
 pub(super) struct Started {
-    pub(super) carriers: Vec<Box<dyn Carrier>>,
+    pub(super) transports: Vec<Box<dyn Transport>>,
     /// The names of those that hybrid mode goes on without, each with the reason.
     pub(super) unavailable: Vec<(String, String)>,
 }
@@ -155,39 +155,41 @@ impl Transports {
         if self.mode == Some(Mode::Anonymous) {
             self.mix.require_private();
         }
-        let mut carriers = Vec::new();
+        let mut transports = Vec::new();
         let mut unavailable = Vec::new();
         let is_hybrid = self.mode == Some(Mode::Hybrid);
         for name in names {
             if !self.is_built_in(&name) {
                 let at = self.added.iter().position(|it| it.about().name == name);
-                carriers.extend(at.map(|at| self.added.remove(at)));
+                transports.extend(at.map(|at| self.added.remove(at)));
                 continue;
             }
             match self.open_built_in(&name, file).await.map_err(redact::text) {
-                Ok(carrier) => carriers.push(carrier),
+                Ok(transport) => transports.push(transport),
                 Err(why) if is_hybrid && self.is_optional(&name) => {
                     unavailable.push((name, why));
                 }
-                Err(why) => return Err(OpenError::carrier(&name, why)),
+                Err(why) => return Err(OpenError::transport(&name, why)),
             }
         }
-        carriers.append(&mut self.added);
+        transports.append(&mut self.added);
         unavailable.append(&mut self.failed);
         if let Some((name, why)) = unavailable.first()
-            && (carriers.is_empty() || !is_hybrid)
+            && (transports.is_empty() || !is_hybrid)
         {
-            return Err(OpenError::carrier(name, why));
+            return Err(OpenError::transport(name, why));
         }
         if let Some(mode) = self.mode {
             // Whether `mix` is private depends on its settings.
-            carriers.iter().try_for_each(|it| mode.check(&**it))?;
+            transports.iter().try_for_each(|it| mode.check(&**it))?;
         }
         if let Some(max) = self.max_peers {
-            carriers.iter_mut().for_each(|it| it.limit_connections(max));
+            transports
+                .iter_mut()
+                .for_each(|it| it.limit_connections(max));
         }
         Ok(Started {
-            carriers,
+            transports,
             unavailable,
         })
     }
@@ -204,7 +206,7 @@ impl Transports {
             }
             if mode == Mode::Direct && !self.libp2p.relay.is_empty() {
                 let why = "the mode `direct` allows no relay: remove `libp2p.relay`";
-                return Err(OpenError::carrier("libp2p", why));
+                return Err(OpenError::transport("libp2p", why));
             }
             self.added.iter().try_for_each(|it| mode.check(&**it))?;
         }
@@ -212,7 +214,7 @@ impl Transports {
         if self.websocket.is_covert() && names.iter().any(is_public) {
             let why = "it would show this covert peer to the public IPFS network: remove it from \
                        `transports`";
-            return Err(OpenError::carrier("anywhere", why));
+            return Err(OpenError::transport("anywhere", why));
         }
         for name in BUILT_IN {
             if self.is_configured(name) && !names.iter().any(|other| other == name) {
@@ -225,7 +227,7 @@ impl Transports {
                     "it is configured but not enabled: {enable}remove its settings and their \
                      `PEERGLASS_NET_` variables"
                 );
-                return Err(OpenError::carrier(name, why));
+                return Err(OpenError::transport(name, why));
             }
         }
         Ok(())
@@ -250,7 +252,11 @@ impl Transports {
         }
     }
 
-    async fn open_built_in(&mut self, name: &str, file: &Path) -> Result<Box<dyn Carrier>, String> {
+    async fn open_built_in(
+        &mut self,
+        name: &str,
+        file: &Path,
+    ) -> Result<Box<dyn Transport>, String> {
         Ok(match name {
             "lan" => Box::new(Lan::open().map_err(|why| why.to_string())?),
             "libp2p" => Box::new(match self.node.take() {

@@ -16,7 +16,7 @@ use thiserror::Error;
 
 use self::checks::Checks;
 use self::probe::Calls;
-use crate::{Address, Carrier};
+use crate::{Address, Transport};
 
 /// A call that lasts this long is taken to block forever.
 const STUCK: Duration = Duration::from_secs(3);
@@ -25,7 +25,7 @@ const STUCK: Duration = Duration::from_secs(3);
 ///
 /// ```
 /// # #[tokio::main(flavor = "current_thread")] async fn main() {
-/// use peerglass_net::carriers::Hub;
+/// use peerglass_net::transports::Hub;
 /// use peerglass_net::testing::Conformance;
 ///
 /// let hub = Hub::default();
@@ -132,10 +132,10 @@ impl Conformance {
     /// The first rule that is broken.
     pub async fn run(
         self,
-        dialler: impl Carrier + 'static,
-        listener: impl Carrier + 'static,
+        dialler: impl Transport + 'static,
+        listener: impl Transport + 'static,
     ) -> Result<(), Violation> {
-        let carriers: [Box<dyn Carrier>; 2] = [Box::new(dialler), Box::new(listener)];
+        let transports: [Box<dyn Transport>; 2] = [Box::new(dialler), Box::new(listener)];
         let calls = Calls::default();
         let (sender, mut outcome) = tokio::sync::oneshot::channel();
         let runtime = tokio::runtime::Handle::current();
@@ -143,7 +143,7 @@ impl Conformance {
         // Not `spawn_blocking`: a runtime waits for those threads when it shuts down.
         std::thread::spawn(move || {
             let _context = runtime.enter();
-            let result = Checks::new(self, carriers, &watched).and_then(|mut checks| {
+            let result = Checks::new(self, transports, &watched).and_then(|mut checks| {
                 let result = checks.run();
                 watched.time("drop", || drop(checks));
                 result

@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use peerglass_sim::statistics::nearest_rank;
 use thiserror::Error;
 
-use crate::{Message, Net, Public, SendError, Stopped, Undelivered};
+use crate::{Message, Net, PublicKey, SendError, Stopped, Undelivered};
 
 /// A stream of messages to measure with. They have the topic `load`, and the receiver should accept
 /// them.
@@ -70,7 +70,7 @@ impl Load {
     /// # Errors
     ///
     /// Fails if a message is not delivered.
-    pub async fn run(self, net: &Net, to: Public) -> Result<Measurement, LoadError> {
+    pub async fn run(self, net: &Net, to: PublicKey) -> Result<Measurement, LoadError> {
         let start = net.now().await?;
         let sends = stream::iter(0..self.messages).map(|_| self.time_one(net, to));
         let sends = sends.buffer_unordered(self.concurrency);
@@ -83,7 +83,7 @@ impl Load {
         })
     }
 
-    async fn time_one(self, net: &Net, to: Public) -> Result<Duration, LoadError> {
+    async fn time_one(self, net: &Net, to: PublicKey) -> Result<Duration, LoadError> {
         let message = Message::new(vec![0; self.size]).topic("load");
         let start = net.now().await?;
         let mut sent = net.send(to, message.expires(self.timeout)).await?;

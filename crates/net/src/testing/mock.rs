@@ -1,4 +1,4 @@
-//! [`MockCarrier`]: an in-process transport that records what is sent.
+//! [`MockTransport`]: an in-process transport that records what is sent.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -6,8 +6,8 @@ use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
 
-use crate::carriers::{Hub, Plug};
-use crate::{About, Address, Carrier, Signal, Tier};
+use crate::transports::{Hub, Plug};
+use crate::{Address, Signal, Tier, Transport, TransportInfo};
 
 /// A transport named `mock` that records the frames it is given. Clones are handles to the same
 /// one: give one to the peer, and keep one for the test.
@@ -15,9 +15,9 @@ use crate::{About, Address, Carrier, Signal, Tier};
 /// ```
 /// # #[tokio::main(flavor = "current_thread")] async fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// use peerglass_net::Settings;
-/// use peerglass_net::testing::MockCarrier;
+/// use peerglass_net::testing::MockTransport;
 ///
-/// let (mock, folder) = (MockCarrier::default(), tempfile::tempdir()?);
+/// let (mock, folder) = (MockTransport::default(), tempfile::tempdir()?);
 /// let alice = Settings::new(folder.path().join("a.db")).carrier(mock.clone()).start().await?;
 /// let bob = Settings::new(folder.path().join("b.db")).carrier(mock.peer()).start().await?;
 /// bob.add(alice.card());
@@ -26,7 +26,7 @@ use crate::{About, Address, Carrier, Signal, Tier};
 /// # Ok(()) }
 /// ```
 #[derive(Clone, Debug)]
-pub struct MockCarrier(Arc<Mutex<State>>);
+pub struct MockTransport(Arc<Mutex<State>>);
 
 #[derive(Debug)]
 struct State {
@@ -38,13 +38,13 @@ struct State {
     waker: Option<Waker>,
 }
 
-impl Default for MockCarrier {
+impl Default for MockTransport {
     fn default() -> Self {
-        Self::on(Hub::like(About::new("mock", Tier::Direct)))
+        Self::on(Hub::like(TransportInfo::new("mock", Tier::Direct)))
     }
 }
 
-impl MockCarrier {
+impl MockTransport {
     fn on(hub: Hub) -> Self {
         Self(Arc::new(Mutex::new(State {
             plug: hub.plug(),
@@ -87,8 +87,8 @@ impl MockCarrier {
     }
 }
 
-impl Carrier for MockCarrier {
-    fn about(&self) -> About {
+impl Transport for MockTransport {
+    fn about(&self) -> TransportInfo {
         self.lock().plug.about()
     }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 use peerglass_core::{Peer, Show};
-use peerglass_mail::{Event, Id, Public, State, endpoint};
+use peerglass_mail::{Event, Id, PublicKey, State, endpoint};
 use peerglass_sim::{Host, HostCx};
 
 use super::sim_peer::SimPeer;
@@ -18,7 +18,7 @@ const SHOWN: usize = 12;
 pub(super) struct Collector {
     events: Rc<RefCell<Vec<(Peer, endpoint::Event)>>>,
     /// The first letter of each peer's name.
-    initials: Rc<RefCell<BTreeMap<Public, char>>>,
+    initials: Rc<RefCell<BTreeMap<PublicKey, char>>>,
     activity: Activity,
 }
 
@@ -51,7 +51,7 @@ impl Host<SimPeer> for Collector {
 struct Activity {
     name: String,
     /// The latest outgoing messages, and whether each is delivered.
-    outgoing: VecDeque<((Public, Id), bool)>,
+    outgoing: VecDeque<((PublicKey, Id), bool)>,
     sent: u64,
     received: u64,
 }
@@ -85,7 +85,7 @@ impl Activity {
 
     /// Shows a box for each outgoing message, with its receiver's initial. It is solid once the
     /// message is delivered.
-    fn show(&self, initials: &BTreeMap<Public, char>, show: &mut Show<'_>) {
+    fn show(&self, initials: &BTreeMap<PublicKey, char>, show: &mut Show<'_>) {
         // Replays refer to peers by number, and draw a role next to the number.
         show.role("name", &self.name);
         show.value("received", self.received);
@@ -111,7 +111,7 @@ mod tests {
             activity.note(&Event::Letter(Letter {
                 number: 0,
                 id: Id([1; 16]),
-                from: Public::from_bytes([2; 32]),
+                from: PublicKey::from_bytes([2; 32]),
                 topic: String::new(),
                 body: "".into(),
                 is_again,

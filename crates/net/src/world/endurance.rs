@@ -32,7 +32,8 @@ use test_support::{seeds, sized};
 use self::apps::{Outcome, Shared};
 use crate::subscriptions::{Publication, Subscribe};
 use crate::{
-    About, Config, Message, Net, Priority, SendError, Strangers, Tier, Trouble, Unsent, World,
+    Config, Message, Net, Priority, SendError, Strangers, Tier, TransportFault, TransportInfo,
+    Unsent, World,
 };
 
 const NAMES: [&str; 3] = ["sender", "receiver", "friend"];
@@ -156,7 +157,7 @@ impl Traffic {
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     None,
-    Trouble(Trouble),
+    Trouble(TransportFault),
     Restart(&'static str),
     /// A peer is down for hours.
     Crash(&'static str),
@@ -171,9 +172,11 @@ impl Fault {
     fn random(rng: &mut Rng) -> Self {
         let peer = NAMES[rng.index(NAMES.len())];
         match rng.below(8) {
-            0 => Self::Trouble(Trouble::Loss(rng.unit() / 2.0)),
-            1 => Self::Trouble(Trouble::Doubles(rng.unit())),
-            2 => Self::Trouble(Trouble::Delay(rng.duration(Duration::ZERO, SECOND * 3))),
+            0 => Self::Trouble(TransportFault::Loss(rng.unit() / 2.0)),
+            1 => Self::Trouble(TransportFault::Doubles(rng.unit())),
+            2 => Self::Trouble(TransportFault::Delay(
+                rng.duration(Duration::ZERO, SECOND * 3),
+            )),
             3 => Self::Restart(peer),
             4 => Self::Crash(peer),
             5 => Self::Partition(peer, rng.duration(SECOND, HOUR)),
@@ -205,8 +208,8 @@ impl Run {
             strangers: Strangers::Ignore,
             ..Config::default()
         };
-        let carriers = vec![About::new("lan", Tier::Direct)];
-        let mut world = World::with(seed, carriers, config, Box::new(Off));
+        let transports = vec![TransportInfo::new("lan", Tier::Direct)];
+        let mut world = World::with(seed, transports, config, Box::new(Off));
         let seen = Shared::default();
         for name in NAMES {
             let seen = Rc::clone(&seen);
@@ -297,7 +300,7 @@ impl Run {
         let [sender, receiver, friend] = self.nets();
         match fault {
             Fault::None => {}
-            Fault::Trouble(trouble) => self.world.trouble("lan", trouble, BUSY),
+            Fault::Trouble(fault) => self.world.trouble("lan", fault, BUSY),
             Fault::Restart(peer) => self.world.restart(peer),
             Fault::Crash(peer) => self.world.crash(peer),
             Fault::Partition(peer, duration) => self.world.partition(&[peer], duration),

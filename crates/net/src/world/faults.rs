@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::Peer;
-use peerglass_sim::{LinkFault, LinkRule, Meddling, PeerSet, RuleId};
+use peerglass_sim::{Interception, LinkFault, LinkRule, PeerSet, RuleId};
 
 use super::World;
 
 /// A temporary fault of a transport.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Trouble {
+pub enum TransportFault {
     /// All frames are lost.
     Cut,
     /// Each frame is lost with this probability.
@@ -21,13 +21,13 @@ pub enum Trouble {
     Delay(Duration),
 }
 
-impl From<Trouble> for LinkFault {
-    fn from(trouble: Trouble) -> Self {
-        match trouble {
-            Trouble::Cut => LinkFault::Cut,
-            Trouble::Loss(part) => LinkFault::Loss(part),
-            Trouble::Doubles(part) => LinkFault::Duplicate(part),
-            Trouble::Delay(extra) => LinkFault::Delay(extra),
+impl From<TransportFault> for LinkFault {
+    fn from(fault: TransportFault) -> Self {
+        match fault {
+            TransportFault::Cut => LinkFault::Cut,
+            TransportFault::Loss(part) => LinkFault::Loss(part),
+            TransportFault::Doubles(part) => LinkFault::Duplicate(part),
+            TransportFault::Delay(extra) => LinkFault::Delay(extra),
         }
     }
 }
@@ -70,7 +70,7 @@ impl World {
         self.sim.tap(Arc::new(move |packet| {
             let is_cut =
                 packet.time < until && side.contains(&packet.from) != side.contains(&packet.to);
-            Vec::from_iter(is_cut.then_some(Meddling::Fault(LinkFault::Cut)))
+            Vec::from_iter(is_cut.then_some(Interception::Fault(LinkFault::Cut)))
         }));
     }
 
@@ -85,12 +85,12 @@ impl World {
     }
 
     /// Injects a fault into a transport for the next `lasting`.
-    pub fn trouble(&mut self, carrier: &str, trouble: Trouble, lasting: Duration) {
-        let carrier = self.topology.carrier(carrier);
+    pub fn trouble(&mut self, transport: &str, fault: TransportFault, lasting: Duration) {
+        let transport = self.topology.transport(transport);
         let until = self.sim.now() + lasting;
         self.sim.tap(Arc::new(move |packet| {
-            let applies = packet.message.carrier == carrier && packet.time < until;
-            Vec::from_iter(applies.then_some(Meddling::Fault(trouble.into())))
+            let applies = packet.message.carrier == transport && packet.time < until;
+            Vec::from_iter(applies.then_some(Interception::Fault(fault.into())))
         }));
     }
 }

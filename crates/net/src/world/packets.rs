@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use peerglass_core::{Describe, Time};
 use peerglass_mail::{Frame, Message};
-use peerglass_sim::{LinkFault, Meddling};
+use peerglass_sim::{Interception, LinkFault};
 
 use super::World;
 
@@ -70,7 +70,7 @@ impl World {
                 bytes: view.message.frame.encode(),
             };
             let mut is_dropped = is_dropped.lock().unwrap_or_else(PoisonError::into_inner);
-            Vec::from_iter(is_dropped(&packet).then_some(Meddling::Fault(LinkFault::Cut)))
+            Vec::from_iter(is_dropped(&packet).then_some(Interception::Fault(LinkFault::Cut)))
         }));
     }
 
@@ -79,9 +79,12 @@ impl World {
     /// ignores bytes that are not a frame.
     pub fn inject(&mut self, packet: &Packet) {
         let (from, to) = (self.peer(&packet.from), self.peer(&packet.to));
-        let carrier = self.topology.carrier(&packet.carrier);
+        let transport = self.topology.transport(&packet.carrier);
         if let Ok(frame) = Frame::decode(&packet.bytes) {
-            let message = Message { carrier, frame };
+            let message = Message {
+                carrier: transport,
+                frame,
+            };
             let known = self.sim.inject_at(self.sim.now(), from, to, message);
             debug_assert!(known.is_ok(), "names lead to simulated peers");
         }

@@ -25,11 +25,13 @@ use std::time::Duration;
 
 use peerglass_core::{Peer, Time};
 use peerglass_record::Off;
-use peerglass_sim::{LinkFault, Meddling, PeerFault};
+use peerglass_sim::{Interception, LinkFault, PeerFault};
 use test_support::{seeds, sized};
 
-use self::plan::{CARRIERS, LONGEST_FAULT, NAMES, Plan, Step};
-use crate::{About, AskError, Config, Id, Item, Message, Net, Public, Tier, Unanswered, World};
+use self::plan::{LONGEST_FAULT, NAMES, Plan, Step, TRANSPORTS};
+use crate::{
+    AskError, Config, Id, Item, Message, Net, PublicKey, Tier, TransportInfo, Unanswered, World,
+};
 
 /// A time step long enough for applications to act before the next step.
 const MOMENT: Duration = Duration::from_micros(1);
@@ -146,25 +148,25 @@ async fn application(me: usize, net: Net, seen: Rc<RefCell<Seen>>) {
 
 impl<'a> Run<'a> {
     fn new(plan: &'a Plan) -> Self {
-        let relay = About {
+        let relay = TransportInfo {
             is_private: true,
             typical: Duration::from_millis(100),
-            ..About::new(CARRIERS[1], Tier::Relayed)
+            ..TransportInfo::new(TRANSPORTS[1], Tier::Relayed)
         };
-        let carriers = vec![About::new(CARRIERS[0], Tier::Direct), relay];
+        let transports = vec![TransportInfo::new(TRANSPORTS[0], Tier::Direct), relay];
         let mut run = Self {
             plan,
-            world: World::with(plan.seed, carriers, Config::default(), Box::new(Off)),
+            world: World::with(plan.seed, transports, Config::default(), Box::new(Off)),
             seen: Rc::default(),
             submitted: Vec::new(),
             ahead: Default::default(),
         };
-        if let Some((carrier, rate)) = plan.slow {
-            run.world.set_rate(CARRIERS[carrier], rate);
+        if let Some((transport, rate)) = plan.slow {
+            run.world.set_rate(TRANSPORTS[transport], rate);
         }
-        for &(from, to, carrier) in &plan.missing {
-            run.cut(from, to, carrier, Time::MAX);
-            run.cut(to, from, carrier, Time::MAX);
+        for &(from, to, transport) in &plan.missing {
+            run.cut(from, to, transport, Time::MAX);
+            run.cut(to, from, transport, Time::MAX);
         }
         for (me, name) in NAMES.iter().enumerate() {
             let seen = Rc::clone(&run.seen);
@@ -183,7 +185,7 @@ impl<'a> Run<'a> {
         self.seen.borrow().nets[&peer].clone()
     }
 
-    fn key(&self, peer: usize) -> Public {
+    fn key(&self, peer: usize) -> PublicKey {
         self.net(peer).key()
     }
 
@@ -198,12 +200,13 @@ impl<'a> Run<'a> {
     }
 
     /// Drops the frames in one direction of one link.
-    fn cut(&mut self, from: usize, to: usize, carrier: usize, until: Time) {
+    fn cut(&mut self, from: usize, to: usize, transport: usize, until: Time) {
         self.world.sim.tap(Arc::new(move |packet| {
             let link = (packet.from.index(), packet.to.index());
-            let is_targeted = link == (from, to) && usize::from(packet.message.carrier) == carrier;
+            let is_targeted =
+                link == (from, to) && usize::from(packet.message.carrier) == transport;
             let is_cut = is_targeted && packet.time < until;
-            Vec::from_iter(is_cut.then_some(Meddling::Fault(LinkFault::Cut)))
+            Vec::from_iter(is_cut.then_some(Interception::Fault(LinkFault::Cut)))
         }));
     }
 
@@ -222,12 +225,12 @@ impl<'a> Run<'a> {
                 self.world.run_for(duration);
                 NAMES.iter().for_each(|name| self.world.restart(name));
             }
-            Step::Trouble(carrier, trouble, duration) => {
-                self.world.trouble(CARRIERS[carrier], trouble, duration);
+            Step::Trouble(transport, fault, duration) => {
+                self.world.trouble(TRANSPORTS[transport], fault, duration);
             }
             Step::Partition(peer, duration) => self.world.partition(&[NAMES[peer]], duration),
-            Step::OneWay(from, to, carrier, duration) => {
-                self.cut(from, to, carrier, self.world.sim.now() + duration);
+            Step::OneWay(from, to, transport, duration) => {
+                self.cut(from, to, transport, self.world.sim.now() + duration);
             }
             Step::SetClock(peer, seconds) => {
                 self.ahead[peer] += Duration::from_secs(seconds.try_into().unwrap_or(0));

@@ -73,26 +73,29 @@ impl SimPeer {
 
     fn send(&mut self, to: Peer, mut message: Message, cx: &mut Cx<'_, Self>) {
         let (topology, counts) = cx.config();
-        let local_carrier = message.carrier;
-        let Some(&carrier) = topology.carriers(cx.me()).get(usize::from(local_carrier)) else {
+        let local_transport = message.carrier;
+        let Some(&transport) = topology
+            .transports(cx.me())
+            .get(usize::from(local_transport))
+        else {
             return;
         };
-        message.carrier = carrier;
-        let link = topology.link(carrier);
+        message.carrier = transport;
+        let link = topology.link(transport);
         let bytes = message.frame.encode().len();
-        counts.of(cx.me(), |metrics| metrics.sent(local_carrier, bytes));
+        counts.of(cx.me(), |metrics| metrics.sent(local_transport, bytes));
         let Some(rate) = link.rate else {
             return transmit(to, message, cx);
         };
-        let queue = self.queues.entry(local_carrier).or_default();
+        let queue = self.queues.entry(local_transport).or_default();
         if queue.is_empty() {
-            cx.wake_in(airtime(bytes, rate), Timer::Transmitted(local_carrier));
+            cx.wake_in(airtime(bytes, rate), Timer::Transmitted(local_transport));
         }
         queue.push_back((to, message));
     }
 
-    fn transmit_next(&mut self, local_carrier: u8, cx: &mut Cx<'_, Self>) {
-        let queue = self.queues.entry(local_carrier).or_default();
+    fn transmit_next(&mut self, local_transport: u8, cx: &mut Cx<'_, Self>) {
+        let queue = self.queues.entry(local_transport).or_default();
         let Some((to, message)) = queue.pop_front() else {
             return;
         };
@@ -100,7 +103,7 @@ impl SimPeer {
         transmit(to, message, cx);
         if let Some(((_, next), rate)) = queue.front().zip(rate) {
             let bytes = next.frame.encode().len();
-            cx.wake_in(airtime(bytes, rate), Timer::Transmitted(local_carrier));
+            cx.wake_in(airtime(bytes, rate), Timer::Transmitted(local_transport));
         }
     }
 }
@@ -144,12 +147,12 @@ impl Protocol for SimPeer {
     fn on_message(&mut self, from: Peer, mut message: Message, cx: &mut Cx<'_, Self>) {
         let (topology, counts) = cx.config();
         let me = cx.me();
-        let carriers = topology.carriers(me);
-        let local_carrier = carriers.iter().position(|it| *it == message.carrier);
+        let transports = topology.transports(me);
+        let local_transport = transports.iter().position(|it| *it == message.carrier);
         // The link may have been cut while the frame was in flight.
         let is_linked = topology.delay(from, me, message.carrier).is_some();
-        if let Some(local_carrier) = local_carrier.filter(|_| is_linked) {
-            message.carrier = local_carrier as u8;
+        if let Some(local_transport) = local_transport.filter(|_| is_linked) {
+            message.carrier = local_transport as u8;
             counts.of(me, |metrics| metrics.received(message.carrier));
             self.call(cx, |endpoint, cx| endpoint.on_message(from, message, cx));
         }
@@ -158,7 +161,7 @@ impl Protocol for SimPeer {
     fn on_timer(&mut self, timer: Timer, cx: &mut Cx<'_, Self>) {
         match timer {
             Timer::Endpoint(timer) => self.call(cx, |endpoint, cx| endpoint.on_timer(timer, cx)),
-            Timer::Transmitted(local_carrier) => self.transmit_next(local_carrier, cx),
+            Timer::Transmitted(local_transport) => self.transmit_next(local_transport, cx),
             Timer::Refused(peer) => self.on_unreachable(peer, cx),
         }
     }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use peerglass_core::Peer;
 use peerglass_mail::endpoint::Group;
 use peerglass_mail::pacing::Report;
-use peerglass_mail::{Carrier as About, Command, Config, Hint, Path, Places, Strangers, endpoint};
+use peerglass_mail::{Command, Config, Hint, Path, Places, Strangers, TransportInfo, endpoint};
 
 use super::World;
 
@@ -46,31 +46,31 @@ impl World {
     /// # Panics
     ///
     /// If the rate is zero.
-    pub fn set_rate(&mut self, carrier: &str, bytes_per_second: u64) {
+    pub fn set_rate(&mut self, transport: &str, bytes_per_second: u64) {
         let rate = NonZeroU64::new(bytes_per_second);
-        assert!(rate.is_some(), "the rate of {carrier} must be positive");
-        let carrier = usize::from(self.topology.carrier(carrier));
-        self.topology.lock().links[carrier].rate = rate;
+        assert!(rate.is_some(), "the rate of {transport} must be positive");
+        let transport = usize::from(self.topology.transport(transport));
+        self.topology.lock().links[transport].rate = rate;
         self.peers().for_each(|peer| self.report_rates(peer));
     }
 
     /// Sets whether peers discover each other on a transport, as on a LAN, which is the default.
     /// Without discovery it is connection-oriented, like WebSocket: peers dial addresses from cards
     /// or [`Net::connect`](crate::Net::connect), and notice when the other end is down.
-    pub fn set_discovery(&mut self, carrier: &str, has_discovery: bool) {
-        let carrier = usize::from(self.topology.carrier(carrier));
-        self.topology.lock().links[carrier].has_discovery = has_discovery;
+    pub fn set_discovery(&mut self, transport: &str, has_discovery: bool) {
+        let transport = usize::from(self.topology.transport(transport));
+        self.topology.lock().links[transport].has_discovery = has_discovery;
         self.announce_places();
         self.peers().for_each(|peer| self.publish_addresses(peer));
     }
 
     /// Gives a peer an address on one of its transports, such as `ws://127.0.0.1:8008`, and puts it
     /// on the peer's card. Another peer that had the address loses it.
-    pub fn listen(&mut self, name: &str, carrier: &str, address: &str) {
+    pub fn listen(&mut self, name: &str, transport: &str, address: &str) {
         let peer = self.peer(name);
-        let carrier = self.own_carrier(name, carrier);
+        let transport = self.own_transport(name, transport);
         let listeners = self.topology.lock().listeners.clone();
-        let previous = listeners.insert(carrier, address, peer);
+        let previous = listeners.insert(transport, address, peer);
         let changed = previous.into_iter().chain([peer]);
         changed.for_each(|peer| self.publish_addresses(peer));
     }
@@ -78,17 +78,17 @@ impl World {
     /// Returns an address for [`Net::connect`](crate::Net::connect) at which a peer can be reached
     /// on one of its transports.
     #[must_use]
-    pub fn address(&self, name: &str, carrier: &str) -> String {
-        self.own_carrier(name, carrier);
-        format!("{carrier}://{name}")
+    pub fn address(&self, name: &str, transport: &str) -> String {
+        self.own_transport(name, transport);
+        format!("{transport}://{name}")
     }
 
     #[track_caller]
-    fn own_carrier(&self, name: &str, carrier: &str) -> u8 {
+    fn own_transport(&self, name: &str, transport: &str) -> u8 {
         let peer = self.peer(name);
-        let number = self.topology.carrier(carrier);
-        let has_it = self.topology.carriers(peer).contains(&number);
-        assert!(has_it, "{name} was opened without the carrier {carrier}");
+        let number = self.topology.transport(transport);
+        let has_it = self.topology.transports(peer).contains(&number);
+        assert!(has_it, "{name} was opened without the carrier {transport}");
         number
     }
 
@@ -108,12 +108,15 @@ impl World {
     }
 
     pub(super) fn report_rates(&mut self, peer: Peer) {
-        for (carrier, link) in (0..).zip(self.topology.carriers(peer).iter()) {
+        for (transport, link) in (0..).zip(self.topology.transports(peer).iter()) {
             if let Some(rate) = self.topology.link(*link).rate {
                 let rate = Some(rate.get());
                 self.command(
                     peer,
-                    endpoint::Command::Link(Report::Rate { carrier, rate }),
+                    endpoint::Command::Link(Report::Rate {
+                        carrier: transport,
+                        rate,
+                    }),
                 );
             }
         }
@@ -123,15 +126,21 @@ impl World {
     pub(super) fn announce_places(&mut self) {
         let all: Vec<Peer> = self.names.values().copied().collect();
         for peer in &all {
-            for (carrier, link) in (0..).zip(self.topology.carriers(*peer).iter()) {
+            for (transport, link) in (0..).zip(self.topology.transports(*peer).iter()) {
                 let has_discovery = self.topology.link(*link).has_discovery;
                 let shares_transport =
-                    |other: &Peer| other != peer && self.topology.carriers(*other).contains(link);
+                    |other: &Peer| other != peer && self.topology.transports(*other).contains(link);
                 let at = all.iter().copied();
                 let at = at
                     .filter(|other| has_discovery && shares_transport(other))
                     .collect();
-                self.command(*peer, Command::Announce { carrier, at });
+                self.command(
+                    *peer,
+                    Command::Announce {
+                        carrier: transport,
+                        at,
+                    },
+                );
             }
         }
     }
@@ -156,7 +165,7 @@ struct State {
 /// A transport of the world.
 #[derive(Clone)]
 pub(super) struct Link {
-    pub(super) about: About,
+    pub(super) about: TransportInfo,
     /// The rate limit of each sender, in bytes per second.
     pub(super) rate: Option<NonZeroU64>,
     pub(super) has_discovery: bool,
@@ -165,20 +174,20 @@ pub(super) struct Link {
 struct Member {
     name: String,
     /// The world's number of each of its transports.
-    carriers: Arc<[u8]>,
+    transports: Arc<[u8]>,
     config: Arc<Config>,
     is_up: bool,
 }
 
 impl Topology {
-    pub(super) fn new(carriers: Vec<About>, defaults: Config) -> Self {
+    pub(super) fn new(transports: Vec<TransportInfo>, defaults: Config) -> Self {
         let link = |about| Link {
             about,
             rate: None,
             has_discovery: true,
         };
         Self(Arc::new(Mutex::new(State {
-            links: carriers.into_iter().map(link).collect(),
+            links: transports.into_iter().map(link).collect(),
             defaults,
             members: Vec::new(),
             groups: BTreeMap::new(),
@@ -188,13 +197,14 @@ impl Topology {
     }
 
     /// Marks a peer as running. Without `carriers` it keeps those that it had, or gets all.
-    pub(super) fn boot(&self, peer: Peer, name: &str, carriers: Option<&[&str]>) {
-        let chosen = carriers.map(|names| names.iter().map(|name| self.carrier(name)).collect());
+    pub(super) fn boot(&self, peer: Peer, name: &str, transports: Option<&[&str]>) {
+        let chosen =
+            transports.map(|names| names.iter().map(|name| self.transport(name)).collect());
         let state = &mut *self.lock();
         if peer.index() == state.members.len() {
             state.members.push(Member {
                 name: name.to_owned(),
-                carriers: (0..state.links.len() as u8).collect(),
+                transports: (0..state.links.len() as u8).collect(),
                 config: Arc::new(state.defaults.clone()),
                 is_up: false,
             });
@@ -202,17 +212,17 @@ impl Topology {
         let member = &mut state.members[peer.index()];
         member.is_up = true;
         if let Some(chosen) = chosen {
-            member.carriers = chosen;
+            member.transports = chosen;
         }
         let about = |link: &u8| state.links[usize::from(*link)].about.clone();
         let config = Arc::make_mut(&mut member.config);
-        config.carriers = member.carriers.iter().map(about).collect();
+        config.carriers = member.transports.iter().map(about).collect();
         let names = config.carriers.iter().map(|about| about.name.clone());
         config.places = Arc::new(Resolver {
-            carriers: names.zip(member.carriers.iter().copied()).collect(),
+            transports: names.zip(member.transports.iter().copied()).collect(),
             listeners: state.listeners.clone(),
         });
-        state.listeners.set_name(name, peer, &member.carriers);
+        state.listeners.set_name(name, peer, &member.transports);
     }
 
     /// Marks a peer as down, and returns the peers whose connections to it close.
@@ -221,10 +231,10 @@ impl Topology {
         if !std::mem::take(&mut state.members[peer.index()].is_up) {
             return Vec::new();
         }
-        let own = &state.members[peer.index()].carriers;
+        let own = &state.members[peer.index()].transports;
         let connects = |link: &u8| !state.links[usize::from(*link)].has_discovery;
         let notices = |(other, member): &(Peer, &Member)| {
-            let mut shared = member.carriers.iter().filter(|link| own.contains(link));
+            let mut shared = member.transports.iter().filter(|link| own.contains(link));
             member.is_up && !state.cuts.contains(&(peer, *other)) && shared.any(connects)
         };
         let all = (0..).map(Peer).zip(&state.members);
@@ -233,7 +243,7 @@ impl Topology {
 
     /// Returns the world's number of a transport.
     #[track_caller]
-    pub(super) fn carrier(&self, name: &str) -> u8 {
+    pub(super) fn transport(&self, name: &str) -> u8 {
         let names = Vec::from_iter(self.lock().links.iter().map(|link| link.about.name.clone()));
         let Some(number) = names.iter().position(|known| known == name) else {
             panic!("no carrier is called {name}: there are {names:?}");
@@ -241,8 +251,8 @@ impl Topology {
         number as u8
     }
 
-    pub(super) fn link(&self, carrier: u8) -> Link {
-        self.lock().links[usize::from(carrier)].clone()
+    pub(super) fn link(&self, transport: u8) -> Link {
+        self.lock().links[usize::from(transport)].clone()
     }
 
     pub(super) fn name(&self, peer: Peer) -> String {
@@ -261,8 +271,8 @@ impl Topology {
     }
 
     /// Returns the world's number of each of a peer's transports.
-    pub(super) fn carriers(&self, peer: Peer) -> Arc<[u8]> {
-        Arc::clone(&self.lock().members[peer.index()].carriers)
+    pub(super) fn transports(&self, peer: Peer) -> Arc<[u8]> {
+        Arc::clone(&self.lock().members[peer.index()].transports)
     }
 
     pub(super) fn is_up(&self, peer: Peer) -> bool {
@@ -286,11 +296,15 @@ impl Topology {
     }
 
     /// Returns a frame's one-way delay, or `None` if it cannot arrive.
-    pub(super) fn delay(&self, from: Peer, to: Peer, carrier: u8) -> Option<Duration> {
+    pub(super) fn delay(&self, from: Peer, to: Peer, transport: u8) -> Option<Duration> {
         let state = self.lock();
-        let has_carrier = state.members.get(to.index())?.carriers.contains(&carrier);
-        let is_linked = has_carrier && !state.cuts.contains(&(from, to));
-        is_linked.then(|| state.links[usize::from(carrier)].about.typical / 2)
+        let has_transport = state
+            .members
+            .get(to.index())?
+            .transports
+            .contains(&transport);
+        let is_linked = has_transport && !state.cuts.contains(&(from, to));
+        is_linked.then(|| state.links[usize::from(transport)].about.typical / 2)
     }
 
     /// Returns the addresses for a peer's card. On a transport without discovery, the default
@@ -298,14 +312,17 @@ impl Topology {
     fn hints(&self, peer: Peer) -> Vec<Hint> {
         let state = self.lock();
         let member = &state.members[peer.index()];
-        let hint = |carrier: &u8| {
-            let link = &state.links[usize::from(*carrier)];
+        let hint = |transport: &u8| {
+            let link = &state.links[usize::from(*transport)];
             let name = (!link.has_discovery).then(|| member.name.clone());
-            let address = state.listeners.of(*carrier, peer).or(name)?;
-            let carrier = link.about.name.clone();
-            Some(Hint { carrier, address })
+            let address = state.listeners.of(*transport, peer).or(name)?;
+            let transport = link.about.name.clone();
+            Some(Hint {
+                carrier: transport,
+                address,
+            })
         };
-        member.carriers.iter().filter_map(hint).collect()
+        member.transports.iter().filter_map(hint).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -327,28 +344,28 @@ struct Addresses {
 }
 
 impl Listeners {
-    fn insert(&self, carrier: u8, address: &str, peer: Peer) -> Option<Peer> {
-        let key = (carrier, address.to_owned());
+    fn insert(&self, transport: u8, address: &str, peer: Peer) -> Option<Peer> {
+        let key = (transport, address.to_owned());
         self.lock().chosen.insert(key, peer)
     }
 
-    fn set_name(&self, name: &str, peer: Peer, carriers: &Arc<[u8]>) {
-        let value = (peer, Arc::clone(carriers));
+    fn set_name(&self, name: &str, peer: Peer, transports: &Arc<[u8]>) {
+        let value = (peer, Arc::clone(transports));
         self.lock().names.insert(name.to_owned(), value);
     }
 
-    fn of(&self, carrier: u8, peer: Peer) -> Option<String> {
+    fn of(&self, transport: u8, peer: Peer) -> Option<String> {
         let all = self.lock();
         let mut chosen = all.chosen.iter();
-        let found = chosen.find(|((on, _), owner)| (*on, **owner) == (carrier, peer));
+        let found = chosen.find(|((on, _), owner)| (*on, **owner) == (transport, peer));
         found.map(|((_, address), _)| address.clone())
     }
 
-    fn at(&self, carrier: u8, address: &str) -> Option<Peer> {
+    fn at(&self, transport: u8, address: &str) -> Option<Peer> {
         let all = self.lock();
         let named = all.names.get(address);
-        let named = named.and_then(|(peer, has)| has.contains(&carrier).then_some(peer));
-        let chosen = all.chosen.get(&(carrier, address.to_owned()));
+        let named = named.and_then(|(peer, has)| has.contains(&transport).then_some(peer));
+        let chosen = all.chosen.get(&(transport, address.to_owned()));
         chosen.or(named).copied()
     }
 
@@ -360,18 +377,21 @@ impl Listeners {
 /// The address resolver of one peer.
 struct Resolver {
     /// The name and the world's number of each of its transports.
-    carriers: Vec<(String, u8)>,
+    transports: Vec<(String, u8)>,
     listeners: Listeners,
 }
 
 impl Places for Resolver {
     fn find(&self, hint: &Hint) -> Option<Path> {
-        let mut carriers = (0..).zip(&self.carriers);
-        let (carrier, (_, link)) = carriers.find(|(_, (name, _))| *name == hint.carrier)?;
+        let mut transports = (0..).zip(&self.transports);
+        let (transport, (_, link)) = transports.find(|(_, (name, _))| *name == hint.carrier)?;
         let peer = self
             .listeners
             .at(*link, &hint.address)
             .unwrap_or(NO_LISTENER);
-        Some(Path { carrier, peer })
+        Some(Path {
+            carrier: transport,
+            peer,
+        })
     }
 }

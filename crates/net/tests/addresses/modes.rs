@@ -2,10 +2,10 @@
 
 use std::task::{Context, Poll};
 
-use peerglass_net::carriers::Hub;
 use peerglass_net::connect::{ErrorKind, Mode};
 use peerglass_net::discovery::{Change, Discovery};
-use peerglass_net::{About, Address, Carrier, Settings, Signal, Tier};
+use peerglass_net::transports::Hub;
+use peerglass_net::{Address, Settings, Signal, Tier, Transport, TransportInfo};
 use tempfile::TempDir;
 
 fn settings(folder: &TempDir, mode: Mode) -> Settings {
@@ -16,10 +16,10 @@ async fn error(settings: Settings) -> String {
     settings.start().await.unwrap_err().to_string()
 }
 
-fn private() -> impl Carrier {
-    let about = About {
+fn private() -> impl Transport {
+    let about = TransportInfo {
         is_private: true,
-        ..About::new("onion", Tier::Relayed)
+        ..TransportInfo::new("onion", Tier::Relayed)
     };
     Hub::like(about).plug()
 }
@@ -27,9 +27,9 @@ fn private() -> impl Carrier {
 /// A mesh transport whose radio is switched off.
 struct Radio(Option<Signal>);
 
-impl Carrier for Radio {
-    fn about(&self) -> About {
-        About::new("radio", Tier::Slow)
+impl Transport for Radio {
+    fn about(&self) -> TransportInfo {
+        TransportInfo::new("radio", Tier::Slow)
     }
 
     fn poll(&mut self, _: &mut Context<'_>) -> Poll<Signal> {

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use peerglass_net::connect::{ConnectError, ErrorKind};
 use peerglass_net::discovery::{Change, Discovery};
-use peerglass_net::{About, Card, Config, Item, Net, Public, Strangers, Tier, Trouble, World};
+use peerglass_net::{
+    Card, Config, Item, Net, PublicKey, Strangers, Tier, TransportFault, TransportInfo, World,
+};
 use peerglass_record::Off;
 
 const ADDRESS: &str = "ws://127.0.0.1:8008";
@@ -13,8 +15,8 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 /// Returns a world with one transport that has no discovery, and Bob listening at [`ADDRESS`].
 fn world(seed: u64, policy: Strangers) -> (World, Net, Net) {
-    let carriers = vec![About::new("websocket", Tier::Direct)];
-    let mut world = World::with(seed, carriers, Config::default(), Box::new(Off));
+    let transports = vec![TransportInfo::new("websocket", Tier::Direct)];
+    let mut world = World::with(seed, transports, Config::default(), Box::new(Off));
     world.set_discovery("websocket", false);
     let (alice, bob) = (world.open("alice"), listen(&mut world, "bob", policy));
     (world, alice, bob)
@@ -27,11 +29,11 @@ fn listen(world: &mut World, name: &str, policy: Strangers) -> Net {
     net
 }
 
-fn dial(world: &mut World, net: &Net, to: &str) -> Result<Public, ConnectError> {
+fn dial(world: &mut World, net: &Net, to: &str) -> Result<PublicKey, ConnectError> {
     world.run(net.dial(to)).unwrap()
 }
 
-fn contacts(world: &mut World, net: &Net) -> Vec<Public> {
+fn contacts(world: &mut World, net: &Net) -> Vec<PublicKey> {
     let people = world.run(net.people()).unwrap().unwrap();
     people.iter().map(|person| person.card.key).collect()
 }
@@ -40,8 +42,8 @@ fn contacts(world: &mut World, net: &Net) -> Vec<Public> {
 fn a_dial_succeeds_despite_loss_and_duplication() {
     for seed in test_support::seeds(0..5) {
         let (mut world, alice, bob) = world(seed, Strangers::Welcome);
-        world.trouble("websocket", Trouble::Loss(0.4), MINUTE * 9);
-        world.trouble("websocket", Trouble::Doubles(0.4), MINUTE * 9);
+        world.trouble("websocket", TransportFault::Loss(0.4), MINUTE * 9);
+        world.trouble("websocket", TransportFault::Doubles(0.4), MINUTE * 9);
         let key = world.run(alice.dial_within(ADDRESS, MINUTE * 5)).unwrap();
         assert_eq!(key, Ok(bob.key()), "seed {seed}");
         let mut sent = world.run(alice.send(bob.key(), "hi")).unwrap().unwrap();
@@ -176,7 +178,7 @@ fn a_discovered_peer_is_a_stranger_and_is_announced_to_until_it_is_lost() {
         let discovery = Once(Some(change), announce.clone());
         world.run(alice.discover(discovery)).unwrap().unwrap();
     };
-    world.trouble("websocket", Trouble::Cut, MINUTE / 2);
+    world.trouble("websocket", TransportFault::Cut, MINUTE / 2);
     report(&mut world, Change::Found(ADDRESS.parse().unwrap()));
     assert_eq!(announced.try_recv().unwrap().key, alice.key());
     let item = world.run(alice.next()).unwrap();

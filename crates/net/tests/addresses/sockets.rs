@@ -5,9 +5,9 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures::StreamExt;
-use peerglass_net::carriers::{Libp2p, WebSocket};
 use peerglass_net::connect::{ErrorKind, Mode};
-use peerglass_net::{Carrier, Item, Net, Settings, Signal, Strangers};
+use peerglass_net::transports::{Libp2p, WebSocket};
+use peerglass_net::{Item, Net, Settings, Signal, Strangers, Transport};
 use peerglass_node::{Node, Notice, Options};
 use tempfile::TempDir;
 use tokio::net::TcpListener;
@@ -15,15 +15,15 @@ use tokio::net::TcpListener;
 /// A timeout that only a hung test reaches.
 const LONG: Duration = Duration::from_secs(60);
 
-fn settings(folder: &TempDir, name: &str, carriers: &[&str]) -> Settings {
+fn settings(folder: &TempDir, name: &str, transports: &[&str]) -> Settings {
     let settings = Settings::new(folder.path().join(format!("{name}.db")));
-    settings.carriers(carriers.iter().copied()).unwrap()
+    settings.carriers(transports.iter().copied()).unwrap()
 }
 
 fn listener(folder: &TempDir, name: &str, address: &str) -> Settings {
     let is_multiaddr = address.starts_with('/');
-    let carrier = if is_multiaddr { "libp2p" } else { "websocket" };
-    let settings = settings(folder, name, &[carrier]).strangers(Strangers::Welcome);
+    let transport = if is_multiaddr { "libp2p" } else { "websocket" };
+    let settings = settings(folder, name, &[transport]).strangers(Strangers::Welcome);
     settings.listen(address).unwrap()
 }
 

@@ -1,7 +1,7 @@
 //! An anonymous peer has an identity of its own, and no traffic but through tor.
 
 use peerglass_net::Settings;
-use peerglass_net::carriers::Hub;
+use peerglass_net::transports::Hub;
 
 use crate::tor::fake::FakeTor;
 use crate::tor::{anonymous, onion};
@@ -38,8 +38,8 @@ async fn a_file_opens_only_in_the_kind_of_mode_that_made_it() {
 #[cfg(target_os = "linux")]
 mod traffic {
 
-    use peerglass_net::carriers::WebSocket;
     use peerglass_net::connect::ErrorKind;
+    use peerglass_net::transports::WebSocket;
     use peerglass_net::{Message, State};
 
     use super::*;

@@ -5,7 +5,7 @@ use std::task::{Context, Poll};
 
 use peerglass_net::discovery::{Change, Discovery};
 use peerglass_net::services::{Query, Service};
-use peerglass_net::{Card, Message, Request, State, Strangers, Trouble, World};
+use peerglass_net::{Card, Message, Request, State, Strangers, TransportFault, World};
 
 use super::leaks::{HOUR, frames_on, pair, run_beside, secs};
 
@@ -14,8 +14,8 @@ fn private_requests_and_their_answers_cause_no_frame_on_the_lan() {
     for seed in test_support::seeds(0..4) {
         let (mut world, [alice, bob]) = pair(seed);
         let wire = world.capture();
-        world.trouble("tor", Trouble::Loss(0.4), HOUR);
-        world.trouble("tor", Trouble::Cut, secs(seed % 2 * 100));
+        world.trouble("tor", TransportFault::Loss(0.4), HOUR);
+        world.trouble("tor", TransportFault::Cut, secs(seed % 2 * 100));
         run_beside(&mut world, &bob, async {
             for _ in 0..8 {
                 let request = Request::new("topic", "body").private().timeout(secs(600));
@@ -33,12 +33,12 @@ fn private_calls_search_and_probe_on_private_paths_only() {
     for seed in test_support::seeds(0..4) {
         let (mut world, [alice, bob]) = pair(seed);
         // The record that the provider pushes is lost, so the caller has to search for it.
-        world.trouble("lan", Trouble::Cut, secs(5));
+        world.trouble("lan", TransportFault::Cut, secs(5));
         let service = Service::new("weather", "1.0.0").unwrap().life(HOUR * 24);
         let mut server = world.run(bob.serve_with(service)).unwrap().unwrap();
         world.run_for(secs(10));
         let wire = world.capture();
-        world.trouble("tor", Trouble::Loss(0.4), HOUR);
+        world.trouble("tor", TransportFault::Loss(0.4), HOUR);
         let query = Query::new("weather", "^1")
             .unwrap()
             .private()
@@ -102,7 +102,7 @@ fn a_private_message_does_not_change_the_lan_traffic_of_a_gateway() {
         bob.use_gateway(alice.key());
         world.run_for(secs(31));
         let wire = world.capture();
-        world.trouble("tor", Trouble::Cut, secs(100));
+        world.trouble("tor", TransportFault::Cut, secs(100));
         if has_message {
             let sent = alice.send(bob.key(), Message::from("secret").private());
             let mut sent = world.run(sent).unwrap().unwrap();
@@ -144,17 +144,17 @@ fn a_gateway_gives_no_stranger_both_cards_of_a_provider() {
     let frames = wire.take();
     assert!(!frames.iter().any(|it| it.from == "carol" && it.to == "bob"));
     let people = world.run(carol.people()).unwrap().unwrap();
-    for (key, carrier) in [(gateway.key(), "tor"), (bob.key(), "lan")] {
+    for (key, transport) in [(gateway.key(), "tor"), (bob.key(), "lan")] {
         let contact = people.iter().find(|it| it.card.key == key).unwrap();
-        let carriers = Vec::from_iter(contact.card.hints.iter().map(|it| &it.carrier));
-        assert_eq!(carriers, [carrier]);
+        let transports = Vec::from_iter(contact.card.hints.iter().map(|it| &it.carrier));
+        assert_eq!(transports, [transport]);
     }
 }
 
 #[test]
 fn a_contact_keeps_both_cards_over_a_restart() {
     let (mut world, [_, bob]) = pair(6);
-    world.trouble("lan", Trouble::Cut, HOUR);
+    world.trouble("lan", TransportFault::Cut, HOUR);
     let alice = world.open("alice");
     let mut sent = world.run(alice.send(bob.key(), "hello")).unwrap().unwrap();
     run_beside(&mut world, &bob, sent.delivered())

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use peerglass_mail::Frame;
 use peerglass_net::testing::{Packet, Packets};
-use peerglass_net::{About, Card, Config, Item, Message, Net, Strangers, Tier, Trouble, World};
+use peerglass_net::{
+    Card, Config, Item, Message, Net, Strangers, Tier, TransportFault, TransportInfo, World,
+};
 
 pub(super) const HOUR: Duration = Duration::from_secs(3600);
 
@@ -14,18 +16,18 @@ pub(super) fn secs(secs: u64) -> Duration {
 
 /// Returns a world whose announcements are so rare that an idle LAN is silent.
 fn world(seed: u64) -> World {
-    let tor = About {
+    let tor = TransportInfo {
         is_private: true,
         typical: Duration::from_millis(400),
         patience: secs(3),
-        ..About::new("tor", Tier::Relayed)
+        ..TransportInfo::new("tor", Tier::Relayed)
     };
     let config = Config {
         announce: HOUR * 24,
         ..Config::default()
     };
-    let carriers = vec![About::new("lan", Tier::Direct), tor];
-    let mut world = World::with(seed, carriers, config, Box::new(peerglass_record::Off));
+    let transports = vec![TransportInfo::new("lan", Tier::Direct), tor];
+    let mut world = World::with(seed, transports, config, Box::new(peerglass_record::Off));
     world.set_discovery("tor", false);
     world
 }
@@ -70,9 +72,9 @@ pub(super) fn run_beside<T>(
 }
 
 /// Returns the senders and kinds of the frames on a transport.
-pub(super) fn frames_on(carrier: &str, wire: &Packets) -> Vec<(String, &'static str)> {
+pub(super) fn frames_on(transport: &str, wire: &Packets) -> Vec<(String, &'static str)> {
     let frames = wire.take().into_iter();
-    let frames = frames.filter(|packet| packet.carrier == carrier);
+    let frames = frames.filter(|packet| packet.carrier == transport);
     frames.map(|packet| (packet.from, packet.kind)).collect()
 }
 
@@ -88,10 +90,10 @@ fn private_messages_cause_no_frame_on_the_lan_despite_loss_and_an_outage() {
     for seed in test_support::seeds(0..6) {
         let (mut world, [alice, bob]) = pair(seed);
         let wire = world.capture();
-        for carrier in ["lan", "tor"] {
-            world.trouble(carrier, Trouble::Loss(0.4), HOUR);
+        for transport in ["lan", "tor"] {
+            world.trouble(transport, TransportFault::Loss(0.4), HOUR);
         }
-        world.trouble("tor", Trouble::Cut, secs(seed % 2 * 100));
+        world.trouble("tor", TransportFault::Cut, secs(seed % 2 * 100));
         let done = run_beside(&mut world, &bob, async {
             for size in [10, 10, 10, 10, 10, 40_000] {
                 let message = Message::new(vec![7; size]).private();

@@ -102,7 +102,7 @@ async fn nothing_is_readable_behind_tls(site: &Site, proxy: &str) {
     }
     assert!(sizes.is_subset(&[512, 1_024, 4_096, 16_384].into()) && sizes.len() > 1);
     let line = BASE64URL_NOPAD.decode(&line.as_bytes()[4..]).unwrap();
-    let keys = [bob.key(), carol.key()].map(Public::to_bytes);
+    let keys = [bob.key(), carol.key()].map(PublicKey::to_bytes);
     let secrets = [&line[..32], &line[32..48], &keys[0], &keys[1]];
     let words = ["the-baker", "the-customer", "loaves of"].map(str::as_bytes);
     for secret in secrets.into_iter().chain(words) {

@@ -9,8 +9,8 @@
 use std::task::Poll;
 
 use peerglass_net::Address;
-use peerglass_net::carriers::Hub;
 use peerglass_net::testing::Conformance;
+use peerglass_net::transports::Hub;
 use serde_json::json;
 
 use super::*;

@@ -3,9 +3,9 @@
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
-use peerglass_net::carriers::Hub;
 use peerglass_net::subscriptions::{Publication, Subscribe};
-use peerglass_net::{About, Address, Carrier, Message, Net, Priority, Settings, Signal};
+use peerglass_net::transports::Hub;
+use peerglass_net::{Address, Message, Net, Priority, Settings, Signal, Transport, TransportInfo};
 
 use crate::support::{introduce, next_message, send};
 
@@ -28,10 +28,10 @@ impl Valve {
     }
 }
 
-struct Throttled(Box<dyn Carrier>, Valve);
+struct Throttled(Box<dyn Transport>, Valve);
 
-impl Carrier for Throttled {
-    fn about(&self) -> About {
+impl Transport for Throttled {
+    fn about(&self) -> TransportInfo {
         self.0.about()
     }
 
@@ -143,7 +143,7 @@ async fn a_congested_websocket_holds_few_bytes_that_priorities_cannot_overtake()
 
     let server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let to = format!("ws://{}", server.local_addr().unwrap()).into();
-    let mut web = peerglass_net::carriers::WebSocket::new();
+    let mut web = peerglass_net::transports::WebSocket::new();
     web.send(&to, vec![0]).unwrap();
     let (stream, _) = server.accept().await.unwrap();
     let link = tokio_tungstenite::accept_async(stream).await.unwrap();

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use peerglass_net::{
-    About, AskError, Config, Item, Message, Net, Payload, Priority, Received, Sent, State, Tier,
-    Trouble, Unanswered, World,
+    AskError, Config, Item, Message, Net, Payload, Priority, Received, Sent, State, Tier,
+    TransportFault, TransportInfo, Unanswered, World,
 };
 use peerglass_record::Off;
 
@@ -26,10 +26,10 @@ struct Link {
 
 impl Link {
     fn new(seed: u64) -> Self {
-        let radio = About {
+        let radio = TransportInfo {
             frame: 16 << 10,
             typical: Duration::from_millis(200),
-            ..About::new("radio", Tier::Direct)
+            ..TransportInfo::new("radio", Tier::Direct)
         };
         let mut world = World::with(seed, vec![radio], Config::default(), Box::new(Off));
         world.set_rate("radio", RATE as u64);
@@ -204,8 +204,10 @@ fn what_expires_or_is_cancelled_in_the_queue_is_never_sent() {
 fn each_priority_keeps_its_order_under_loss_and_duplication() {
     for seed in test_support::seeds(0..3) {
         let mut link = Link::new(seed);
-        link.world.trouble("radio", Trouble::Loss(0.15), HOUR);
-        link.world.trouble("radio", Trouble::Doubles(0.1), HOUR);
+        link.world
+            .trouble("radio", TransportFault::Loss(0.15), HOUR);
+        link.world
+            .trouble("radio", TransportFault::Doubles(0.1), HOUR);
         let sizes = [60_000, 17_000].into_iter().chain([100; 60]);
         for (number, bytes) in sizes.enumerate() {
             let priority = Priority::ALL[if bytes > 100 { 2 } else { number % 3 }];

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures::future::{BoxFuture, try_join_all};
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use peerglass_net::{Config, Message, Net, Public, SendError, Sent, Unsent, World};
+use peerglass_net::{Config, Message, Net, PublicKey, SendError, Sent, Unsent, World};
 
 use crate::support::next_message;
 
@@ -22,7 +22,7 @@ struct Bed {
 }
 
 impl Bed {
-    fn new(limits: impl FnOnce(&mut Config)) -> (Self, [Public; 2]) {
+    fn new(limits: impl FnOnce(&mut Config)) -> (Self, [PublicKey; 2]) {
         let mut world = World::new(1);
         let alice = world.open("alice");
         world.configure("alice", limits);
@@ -35,12 +35,12 @@ impl Bed {
         (Self { world, alice }, contacts)
     }
 
-    fn send(&mut self, to: Public, message: impl Into<Message>) -> Outcome {
+    fn send(&mut self, to: PublicKey, message: impl Into<Message>) -> Outcome {
         self.now(self.alice.clone().send(to, message))
     }
 
     /// Starts a send, and asserts that it waits.
-    fn wait(&mut self, to: Public, message: impl Into<Message>) -> Pending {
+    fn wait(&mut self, to: PublicKey, message: impl Into<Message>) -> Pending {
         let alice = self.alice.clone();
         let message = message.into();
         let mut send = async move { alice.send_waiting(to, message, None).await }.boxed();

@@ -86,8 +86,8 @@ fn a_one_way_list_lets_replies_back_and_hides_the_inside() {
 #[test]
 fn only_listed_peers_cross_and_each_side_stays_open_within() {
     let mut site = Site::bridge(3, LAN, WEB);
-    for (name, carriers) in [("anna", LAN), ("bert", WEB)] {
-        site.start(name, carriers);
+    for (name, transports) in [("anna", LAN), ("bert", WEB)] {
+        site.start(name, transports);
         site.attach(name, "carol");
     }
     for (one, other) in [("anna", "bob"), ("alice", "bert"), ("alice", "anna")] {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use peerglass_net::carriers::{Hub, WebSocket};
-use peerglass_net::{Message, Settings, State, Strangers, Trouble};
+use peerglass_net::transports::{Hub, WebSocket};
+use peerglass_net::{Message, Settings, State, Strangers, TransportFault};
 
 use super::site::{LAN, RADIO, RATE, Site, WEB, secs};
 use crate::support::deliver;
@@ -58,10 +58,11 @@ fn a_large_message_is_refragmented_and_paced_for_the_slow_link() {
 #[test]
 fn loss_and_duplication_on_both_links_lose_and_double_nothing() {
     let mut site = Site::bridge(3, WEB, LAN);
-    for carrier in ["websocket", "lan"] {
-        site.world.trouble(carrier, Trouble::Loss(0.2), secs(3600));
+    for transport in ["websocket", "lan"] {
         site.world
-            .trouble(carrier, Trouble::Doubles(0.2), secs(3600));
+            .trouble(transport, TransportFault::Loss(0.2), secs(3600));
+        site.world
+            .trouble(transport, TransportFault::Doubles(0.2), secs(3600));
     }
     let mut bodies: Vec<_> = (0..20).map(|number| pattern(1 + number * 400)).collect();
     for body in &bodies {
@@ -107,7 +108,7 @@ fn the_route_with_the_lowest_measured_delay_is_taken_though_it_is_longer() {
     site.acquaint("alice", "bob");
     site.wait(5);
     assert_eq!(site.hops("alice", "bob"), [1, 2]);
-    let delay = Trouble::Delay(Duration::from_millis(300));
+    let delay = TransportFault::Delay(Duration::from_millis(300));
     site.world.trouble("lan", delay, secs(3600));
     site.wait(60);
     assert_eq!(site.hops("alice", "bob"), [2, 1]);

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use peerglass_net::{About, Config, Item, Message, Net, Public, Sent, State, Tier, World};
+use peerglass_net::{
+    Config, Item, Message, Net, PublicKey, Sent, State, Tier, TransportInfo, World,
+};
 
 pub(super) const WEB: &[&str] = &["websocket"];
 pub(super) const LAN: &[&str] = &["lan"];
@@ -31,35 +33,35 @@ pub(super) struct Site {
 
 impl Site {
     pub(super) fn new(seed: u64) -> Self {
-        let carrier = |name, tier, frame, millis| About {
+        let transport = |name, tier, frame, millis| TransportInfo {
             frame,
             typical: Duration::from_millis(millis),
             patience: secs(1 + millis / 50),
             is_private: name == "tor",
-            ..About::new(name, tier)
+            ..TransportInfo::new(name, tier)
         };
-        let carriers = vec![
-            carrier("lan", Tier::Direct, 1_200, 4),
-            carrier("websocket", Tier::Direct, 64 << 10, 60),
-            carrier("bluetooth", Tier::Slow, 1_200, 200),
-            carrier("tor", Tier::Relayed, 16 << 10, 400),
-            carrier("serial", Tier::Slow, 1_200, 200),
+        let transports = vec![
+            transport("lan", Tier::Direct, 1_200, 4),
+            transport("websocket", Tier::Direct, 64 << 10, 60),
+            transport("bluetooth", Tier::Slow, 1_200, 200),
+            transport("tor", Tier::Relayed, 16 << 10, 400),
+            transport("serial", Tier::Slow, 1_200, 200),
         ];
         let recorder = Box::new(peerglass_record::Off);
-        let mut world = World::with(seed, carriers, Config::default(), recorder);
+        let mut world = World::with(seed, transports, Config::default(), recorder);
         world.set_rate("bluetooth", RATE);
         // Peers meet only by their cards, which keeps large topologies cheap.
-        for carrier in ["lan", "websocket", "bluetooth", "tor", "serial"] {
-            world.set_discovery(carrier, false);
+        for transport in ["lan", "websocket", "bluetooth", "tor", "serial"] {
+            world.set_discovery(transport, false);
         }
         let peers = Rc::default();
         Self { world, peers }
     }
 
-    pub(super) fn start(&mut self, name: &str, carriers: &[&str]) -> Net {
+    pub(super) fn start(&mut self, name: &str, transports: &[&str]) -> Net {
         let peers = Rc::clone(&self.peers);
         let own = name.to_owned();
-        self.world.start_on(name, carriers, move |net: Net| {
+        self.world.start_on(name, transports, move |net: Net| {
             let peers = Rc::clone(&peers);
             let name = own.clone();
             peers.borrow_mut().entry(own.clone()).or_default().net = Some(net.clone());
@@ -87,8 +89,8 @@ impl Site {
         self.net(name)
     }
 
-    pub(super) fn gateway(&mut self, name: &str, carriers: &[&str]) -> Net {
-        let net = self.start(name, carriers);
+    pub(super) fn gateway(&mut self, name: &str, transports: &[&str]) -> Net {
+        let net = self.start(name, transports);
         net.become_gateway();
         net
     }
@@ -97,7 +99,7 @@ impl Site {
         self.peers.borrow()[name].net.clone().unwrap()
     }
 
-    pub(super) fn key(&self, name: &str) -> Public {
+    pub(super) fn key(&self, name: &str) -> PublicKey {
         self.net(name).key()
     }
 
@@ -175,12 +177,12 @@ impl Site {
         self.metric(name, "gateway_frames_total")
     }
 
-    /// Returns alice and bob on these carriers, and carol as their gateway on both.
+    /// Returns alice and bob on these transports, and carol as their gateway on both.
     pub(super) fn bridge(seed: u64, alice: &[&str], bob: &[&str]) -> Self {
         let mut site = Self::new(seed);
         site.gateway("carol", &[alice, bob].concat());
-        for (name, carriers) in [("alice", alice), ("bob", bob)] {
-            site.start(name, carriers);
+        for (name, transports) in [("alice", alice), ("bob", bob)] {
+            site.start(name, transports);
             site.attach(name, "carol");
         }
         site.world.introduce("alice", "bob");

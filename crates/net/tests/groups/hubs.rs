@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use peerglass_core::Rng;
-use peerglass_net::Trouble;
+use peerglass_net::TransportFault;
 use peerglass_net::subscriptions::Subscribe;
 use test_support::sized;
 
@@ -87,7 +87,7 @@ fn a_publication_right_after_the_dial_reaches_every_member() {
         let mut group = Group::new();
         group
             .world
-            .trouble("websocket", Trouble::Delay(delay), SECOND * 3600);
+            .trouble("websocket", TransportFault::Delay(delay), SECOND * 3600);
         (0..sized(5, 30)).for_each(|_| group.join());
         let newcomer = group.dial(group.members.len());
         group

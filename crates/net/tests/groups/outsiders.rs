@@ -8,14 +8,15 @@ use crate::support::contains;
 
 #[test]
 fn no_frame_shows_a_member_to_others_on_its_network() {
-    for carriers in [LAN, WEB] {
+    for transports in [LAN, WEB] {
         let mut world = world(1);
         let packets = world.capture();
-        let members = ["alice-member", "bob-member"].map(|name| member(&mut world, name, carriers));
+        let members =
+            ["alice-member", "bob-member"].map(|name| member(&mut world, name, transports));
         world.set_group("neighbour", "another.key");
-        let outsiders = ["stranger", "neighbour"].map(|name| world.open_on(name, carriers));
+        let outsiders = ["stranger", "neighbour"].map(|name| world.open_on(name, transports));
         world.set_strangers("stranger", Strangers::Welcome);
-        let address = world.address("alice-member", carriers[0]);
+        let address = world.address("alice-member", transports[0]);
         world.run(members[1].dial(&address)).unwrap().unwrap();
         for outsider in &outsiders {
             let error = world.run(outsider.dial(&address)).unwrap().unwrap_err();

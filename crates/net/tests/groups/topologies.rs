@@ -4,22 +4,22 @@ use std::collections::BTreeSet;
 
 use peerglass_core::Rng;
 use peerglass_net::subscriptions::{Publication, Subscribe};
-use peerglass_net::{Item, Trouble};
+use peerglass_net::{Item, TransportFault};
 use test_support::{seeds, sized};
 
 use super::*;
 
 /// Starts members that can exchange frames only along `links`.
-fn connect(world: &mut World, carriers: &[&str], links: &BTreeSet<(usize, usize)>) -> Vec<Net> {
+fn connect(world: &mut World, transports: &[&str], links: &BTreeSet<(usize, usize)>) -> Vec<Net> {
     let mut members = Vec::new();
     let last = links.iter().map(|it| it.1).max().unwrap();
     for new in 0..=last {
-        members.push(member(world, &new.to_string(), carriers));
+        members.push(member(world, &new.to_string(), transports));
         for old in (0..new).filter(|old| !links.contains(&(*old, new))) {
             world.cut(&old.to_string(), &new.to_string());
         }
     }
-    for new in (1..=last).filter(|_| carriers == WEB) {
+    for new in (1..=last).filter(|_| transports == WEB) {
         let (old, _) = links.iter().find(|it| it.1 == new).unwrap();
         let address = world.address(&old.to_string(), "websocket");
         let dial = members[new].dial_within(&address, SECOND * 60);
@@ -74,13 +74,13 @@ fn members_on_a_lan_find_each_other_and_use_no_gateway() {
 #[test]
 fn all_members_of_any_connected_graph_hear_each_other() {
     for seed in seeds(0..sized(1, 20)) {
-        for (carriers, loss) in [(LAN, 0.0), (LAN, 0.1), (WEB, 0.0), (WEB, 0.1)] {
+        for (transports, loss) in [(LAN, 0.0), (LAN, 0.1), (WEB, 0.0), (WEB, 0.1)] {
             let mut world = world(seed);
             let links = random_links(seed, 7);
-            world.trouble(carriers[0], Trouble::Loss(loss), SECOND * 3600);
-            let members = connect(&mut world, carriers, &links);
+            world.trouble(transports[0], TransportFault::Loss(loss), SECOND * 3600);
+            let members = connect(&mut world, transports, &links);
             world.run_for(SECOND * 20);
-            let case = format!("{seed} {carriers:?} {loss} {links:?}");
+            let case = format!("{seed} {transports:?} {loss} {links:?}");
             assert_all_hear_all(&mut world, &members, &case);
         }
     }
@@ -193,10 +193,10 @@ fn a_remote_newcomer_and_its_new_name_reach_a_lan_that_has_just_changed() {
 
 #[test]
 fn gateways_take_over_within_half_a_minute_from_a_link_that_fails_silently() {
-    for (carriers, is_transient) in [(LAN, false), (LAN, true), (WEB, false), (WEB, true)] {
+    for (transports, is_transient) in [(LAN, false), (LAN, true), (WEB, false), (WEB, true)] {
         let mut world = world(1);
         let links = [(0, 1), (0, 2), (1, 2)].into();
-        let members = connect(&mut world, carriers, &links);
+        let members = connect(&mut world, transports, &links);
         let news = world.run(members[2].subscribe("news")).unwrap().unwrap();
         world.run_for(SECOND * 70);
         world.drop_if(|packet| packet.from != "0" && packet.to != "0");
@@ -209,7 +209,7 @@ fn gateways_take_over_within_half_a_minute_from_a_link_that_fails_silently() {
             world.run(publishing).unwrap().unwrap();
             world.run_for(SECOND);
             let last = read(&mut world, &news).pop();
-            let case = format!("{carriers:?}, transient: {is_transient}");
+            let case = format!("{transports:?}, transient: {is_transient}");
             assert!(
                 second < 30 || last == Some(second.to_string()),
                 "{case}, {second} s"

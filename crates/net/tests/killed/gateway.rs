@@ -9,8 +9,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use peerglass_core::Rng;
-use peerglass_net::carriers::WebSocket;
 use peerglass_net::services::{Query, Service};
+use peerglass_net::transports::WebSocket;
 use peerglass_net::{Card, Net, Settings, Strangers};
 
 use super::{

@@ -4,15 +4,15 @@ use std::sync::mpsc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use peerglass_net::carriers::{Hub, Libp2p, Plug, WebSocket};
-use peerglass_net::testing::{Conformance, MockCarrier, Rule, Violation};
-use peerglass_net::{About, Address, Carrier, Signal};
+use peerglass_net::testing::{Conformance, MockTransport, Rule, Violation};
+use peerglass_net::transports::{Hub, Libp2p, Plug, WebSocket};
+use peerglass_net::{Address, Signal, Transport, TransportInfo};
 use peerglass_node::Options;
 
 #[tokio::test]
 async fn the_hub_and_the_mock_conform() {
     let hub = Hub::default();
-    let mock = MockCarrier::default();
+    let mock = MockTransport::default();
     let suite = Conformance::default;
     suite().run(hub.plug(), hub.plug()).await.unwrap();
     suite().run(mock.peer(), mock).await.unwrap();
@@ -22,7 +22,7 @@ async fn the_hub_and_the_mock_conform() {
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn the_lan_conforms() {
-    let open = || peerglass_net::carriers::Lan::open().unwrap();
+    let open = || peerglass_net::transports::Lan::open().unwrap();
     let suite = Conformance::default().address("127.255.255.255:50998");
     suite.run(open(), open()).await.unwrap();
 }
@@ -77,8 +77,8 @@ struct Quirky {
     stuck: mpsc::Receiver<()>,
 }
 
-impl Carrier for Quirky {
-    fn about(&self) -> About {
+impl Transport for Quirky {
+    fn about(&self) -> TransportInfo {
         let mut about = self.plug.about();
         if self.quirk == Quirk::TinyFrames {
             about.frame = 512;

@@ -2,22 +2,24 @@
 
 use std::time::Duration;
 
-use peerglass_net::testing::{Load, LoadError, MockCarrier, NoReplay, assert_eventually};
-use peerglass_net::{About, Config, Net, Public, Settings, Signal, Tier, Trouble, World};
+use peerglass_net::testing::{Load, LoadError, MockTransport, NoReplay, assert_eventually};
+use peerglass_net::{
+    Config, Net, PublicKey, Settings, Signal, Tier, TransportFault, TransportInfo, World,
+};
 use peerglass_record::Off;
 use serde_json::Value;
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns a transport with a round-trip time of 200 ms.
-fn radio() -> Vec<About> {
-    vec![About {
+fn radio() -> Vec<TransportInfo> {
+    vec![TransportInfo {
         typical: SECOND / 5,
-        ..About::new("radio", Tier::Direct)
+        ..TransportInfo::new("radio", Tier::Direct)
     }]
 }
 
-fn pair(world: &mut World) -> (Net, Public) {
+fn pair(world: &mut World) -> (Net, PublicKey) {
     let alice = world.open("alice");
     let _bob = world.open("bob");
     let bob = world.introduce("alice", "bob").key;
@@ -55,7 +57,7 @@ fn assert_eventually_fails_at_its_timeout() {
 }
 
 #[test]
-fn a_load_measures_the_round_trip_time_and_the_rate_of_a_carrier() {
+fn a_load_measures_the_round_trip_time_and_the_rate_of_a_transport() {
     let mut world = World::with_carriers(1, radio());
     let (alice, bob) = pair(&mut world);
     world.run_for(SECOND * 10);
@@ -82,10 +84,10 @@ fn a_load_that_is_not_delivered_has_no_result() {
 
 #[tokio::test]
 async fn the_mock_records_frames_and_fails_on_request() {
-    let mock = MockCarrier::default();
+    let mock = MockTransport::default();
     let folder = tempfile::tempdir().unwrap();
-    let start = async |name: &str, carrier| {
-        let settings = Settings::new(folder.path().join(name)).carrier(carrier);
+    let start = async |name: &str, transport| {
+        let settings = Settings::new(folder.path().join(name)).carrier(transport);
         settings.start().await.unwrap()
     };
     let alice = start("a", mock.clone()).await;
@@ -112,7 +114,7 @@ async fn the_mock_records_frames_and_fails_on_request() {
 /// Delivers a message despite loss and a partition.
 fn run_with_faults(world: &mut World) {
     let (alice, bob) = pair(world);
-    world.trouble("radio", Trouble::Loss(0.3), SECOND * 60);
+    world.trouble("radio", TransportFault::Loss(0.3), SECOND * 60);
     world.partition(&["bob"], SECOND * 5);
     world.run(Load::new(2).run(&alice, bob)).unwrap().unwrap();
 }

@@ -81,7 +81,7 @@ fn the_seed_varies_the_order_of_applications_that_wake_together() {
 
 #[test]
 fn a_destructor_of_a_crashed_application_reaches_no_peer() {
-    struct Farewell(Net, peerglass_net::Public);
+    struct Farewell(Net, peerglass_net::PublicKey);
 
     impl Drop for Farewell {
         fn drop(&mut self) {

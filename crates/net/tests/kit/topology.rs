@@ -1,18 +1,20 @@
-//! Peers, carriers and links of a world.
+//! Peers, transports and links of a world.
 
 use std::time::Duration;
 
 use peerglass_net::testing::Packet;
-use peerglass_net::{About, Item, Net, Public, Strangers, Tier, World};
+use peerglass_net::{Item, Net, PublicKey, Strangers, Tier, TransportInfo, World};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-fn world_with(carriers: &[&str]) -> World {
-    let carriers = carriers.iter().map(|name| About::new(name, Tier::Direct));
-    World::with_carriers(1, carriers.collect())
+fn world_with(transports: &[&str]) -> World {
+    let transports = transports
+        .iter()
+        .map(|name| TransportInfo::new(name, Tier::Direct));
+    World::with_carriers(1, transports.collect())
 }
 
-fn is_delivered(world: &mut World, from: &Net, to: Public, bytes: usize) -> bool {
+fn is_delivered(world: &mut World, from: &Net, to: PublicKey, bytes: usize) -> bool {
     let delivery = async {
         from.send(to, vec![7; bytes])
             .await
@@ -24,7 +26,7 @@ fn is_delivered(world: &mut World, from: &Net, to: Public, bytes: usize) -> bool
 }
 
 #[test]
-fn a_peer_uses_only_its_own_carriers_also_after_a_restart() {
+fn a_peer_uses_only_its_own_transports_also_after_a_restart() {
     let mut world = world_with(&["lan", "websocket"]);
     let packets = world.capture();
     world.open_on("alice", &["websocket"]);
@@ -80,7 +82,7 @@ fn nothing_crosses_a_cut_link_until_it_is_healed() {
 }
 
 #[test]
-fn a_carrier_never_exceeds_its_rate() {
+fn a_transport_never_exceeds_its_rate() {
     let mut world = World::new(1);
     world.set_rate("lan", 2_000);
     let packets = world.capture();

@@ -4,9 +4,9 @@ use std::path::Path;
 
 use peerglass_chat::{Command, Config, Event, Offer, Progress};
 use peerglass_core::Save;
-use peerglass_net::carriers::Hub;
 use peerglass_net::chat::{Lan, NetError, Notice, Options};
-use peerglass_net::{About, Settings, Tier};
+use peerglass_net::transports::Hub;
+use peerglass_net::{Settings, Tier, TransportInfo};
 use peerglass_store::SavedFile;
 
 use crate::support::in_time;
@@ -45,9 +45,9 @@ async fn notice<T>(chat: &mut Lan, other: &mut Lan, pick: impl Fn(Notice) -> Opt
 #[tokio::test]
 async fn anonymous_users_talk_under_their_keys_and_fetch_nothing_directly() {
     let folder = tempfile::tempdir().unwrap();
-    let hub = Hub::like(About {
+    let hub = Hub::like(TransportInfo {
         is_private: true,
-        ..About::new("hub", Tier::Relayed)
+        ..TransportInfo::new("hub", Tier::Relayed)
     });
     let private = || Settings::new("").carrier(hub.plug());
     let alice = &mut start(folder.path(), "alice", private()).await.unwrap();

@@ -6,11 +6,11 @@ use std::task::Poll;
 use std::time::Duration;
 
 use peerglass_core::Save;
-use peerglass_net::carriers::{Ble, Hub};
 use peerglass_net::connect::Mode;
 use peerglass_net::mesh::MeshError;
 use peerglass_net::testing::Conformance;
-use peerglass_net::{Carrier, Item, Message, Net, Priority, Settings, Signal, State};
+use peerglass_net::transports::{Ble, Hub};
+use peerglass_net::{Item, Message, Net, Priority, Settings, Signal, State, Transport};
 use peerglass_store::SavedFile;
 use tempfile::TempDir;
 

@@ -4,8 +4,8 @@ use std::net::TcpListener;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use peerglass_net::carriers::{Mix, MixOptions};
 use peerglass_net::mix::{self, Authority, Entry, Node, NodeOptions, Role, Traffic};
+use peerglass_net::transports::{Mix, MixOptions};
 use peerglass_net::{Net, Settings};
 use tempfile::TempDir;
 
@@ -102,7 +102,7 @@ impl Testbed {
 
     /// Returns the settings of a file that selects the mixnet, and has the line `more`.
     pub(super) fn settings(&self, name: &str, more: &str) -> Settings {
-        let carriers = if more.starts_with("mode") {
+        let transports = if more.starts_with("mode") {
             ""
         } else {
             "carriers = [\"mix\"]"
@@ -110,7 +110,7 @@ impl Testbed {
         let file = self.path(&format!("{name}.toml"));
         std::fs::write(
             &file,
-            format!("{carriers}\nmix.directory = \"mixnet.txt\"\n{more}"),
+            format!("{transports}\nmix.directory = \"mixnet.txt\"\n{more}"),
         )
         .unwrap();
         Settings::read(&file).unwrap()

@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
-use peerglass_net::carriers::WebSocket;
 use peerglass_net::connect::Mode;
 use peerglass_net::testing::{Conformance, Load, assert_eventually};
+use peerglass_net::transports::WebSocket;
 use peerglass_net::{Item, Net, Payload, Priority, PublicKey, Request};
-use peerglass_net::{Settings, Strangers, Trouble, World};
+use peerglass_net::{Settings, Strangers, TransportFault, World};
 use serde_json::{Value, json};
 
 type Outcome = Result<(), Box<dyn std::error::Error>>;
@@ -106,7 +106,7 @@ async fn choose_transports() -> Outcome {
 fn inject_faults() -> Outcome {
     let mut world = World::new(7);
     world.start("bob", my_application);                  // async fn my_application(net: Net)
-    world.trouble("lan", Trouble::Loss(0.4), Duration::from_secs(600));
+    world.trouble("lan", TransportFault::Loss(0.4), Duration::from_secs(600));
     world.partition(&["bob"], Duration::from_secs(30));
     world.run_for(Duration::from_secs(60));
     world.crash("bob");                                  // like `kill -9`

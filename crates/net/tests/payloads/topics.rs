@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use peerglass_net::{Item, Message, Net, Received, Trouble, World};
+use peerglass_net::{Item, Message, Net, Received, TransportFault, World};
 use tokio::join;
 
 use super::pair;
@@ -44,8 +44,12 @@ async fn unrouted(net: &Net) -> Option<Received> {
 #[test]
 fn a_subscription_takes_earlier_items_and_returns_unread_ones_in_order() {
     let (mut world, alice, bob) = pair();
-    world.trouble("lan", Trouble::Loss(0.3), Duration::from_secs(600));
-    world.trouble("lan", Trouble::Doubles(0.3), Duration::from_secs(600));
+    world.trouble("lan", TransportFault::Loss(0.3), Duration::from_secs(600));
+    world.trouble(
+        "lan",
+        TransportFault::Doubles(0.3),
+        Duration::from_secs(600),
+    );
     deliver(
         &mut world,
         &alice,

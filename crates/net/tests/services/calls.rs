@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::{join, join_all};
 use futures::{FutureExt, StreamExt, stream};
 use peerglass_net::services::{Query, ServiceError, ServiceErrorKind as Kind};
-use peerglass_net::{Payload, Trouble};
+use peerglass_net::{Payload, TransportFault};
 
 use super::{Bed, MILLI, SECOND, call, query};
 
@@ -97,9 +97,10 @@ fn nothing_runs_twice_under_loss_duplication_crashes_retries_and_replay() {
         seed += 1;
         let mut bed = three_providers(seed);
         bed.caller.set_retry(peerglass_net::services::Retry::new(3));
-        bed.world.trouble("lan", Trouble::Loss(0.2), SECOND * 3_600);
         bed.world
-            .trouble("lan", Trouble::Doubles(0.3), SECOND * 3_600);
+            .trouble("lan", TransportFault::Loss(0.2), SECOND * 3_600);
+        bed.world
+            .trouble("lan", TransportFault::Doubles(0.3), SECOND * 3_600);
         let frames = bed.world.capture();
         let mut rng = peerglass_core::Rng::new(seed);
         let results = load(&mut bed, &query().timeout(SECOND * 3), 100, |bed, _| {

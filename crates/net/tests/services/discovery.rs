@@ -1,7 +1,7 @@
 //! Finding providers: versions, metadata, health, trust, and departures.
 
 use peerglass_net::services::{Change, Providers, Query, ServiceErrorKind as Kind};
-use peerglass_net::{Strangers, Trouble};
+use peerglass_net::{Strangers, TransportFault};
 
 use super::{Bed, MILLI, SECOND, Service, provide, query, work};
 
@@ -142,7 +142,7 @@ fn a_lost_withdrawal_is_repeated() {
     let server = bed.world.run(bob.serve("work", "1.2.0")).unwrap().unwrap();
     let mut found = bed.caller.find("work", "*").unwrap();
     change(&mut bed, &mut found, 1).unwrap();
-    bed.world.trouble("lan", Trouble::Cut, SECOND * 2);
+    bed.world.trouble("lan", TransportFault::Cut, SECOND * 2);
     drop(server);
     assert_eq!(change(&mut bed, &mut found, 6).unwrap(), "left 1.2.0");
 }

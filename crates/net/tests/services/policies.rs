@@ -5,12 +5,12 @@ use std::time::Duration;
 use futures::future::join;
 use peerglass_net::credits::{Allowance, CALLS};
 use peerglass_net::services::{CircuitBreaker, Retry, ServiceErrorKind as Kind};
-use peerglass_net::{AskError, Item, Public, Settings, Trouble, Unanswered};
+use peerglass_net::{AskError, Item, PublicKey, Settings, TransportFault, Unanswered};
 
 use super::{Bed, MILLI, SECOND, provide, query, work};
 
 /// Starts a contact that answers requests, except for those with the topic `refuse` or `ignore`.
-fn responder(bed: &mut Bed) -> Public {
+fn responder(bed: &mut Bed) -> PublicKey {
     let runs = bed.runs.clone();
     bed.world.start("bob", move |net| {
         let runs = runs.clone();
@@ -34,7 +34,7 @@ fn responder(bed: &mut Bed) -> Public {
 /// Makes a request with a timeout of one second. Returns its error and how long it took.
 fn ask(
     bed: &mut Bed,
-    to: Public,
+    to: PublicKey,
     topic: &str,
     is_repeatable: bool,
 ) -> (Option<Unanswered>, Duration) {
@@ -96,7 +96,7 @@ fn a_request_that_may_have_run_is_retried_only_if_it_is_repeatable() {
 fn a_request_that_was_not_sent_is_retried_at_the_same_times_for_the_same_seed() {
     let run = |seed| {
         let mut bed = Bed::new(seed);
-        bed.world.trouble("lan", Trouble::Cut, SECOND * 4);
+        bed.world.trouble("lan", TransportFault::Cut, SECOND * 4);
         let bob = responder(&mut bed);
         bed.caller.set_retry(Retry::new(5).delay(SECOND * 3));
         let (error, took) = ask(&mut bed, bob, "hello", false);
@@ -202,7 +202,7 @@ fn limited_provider(bed: &mut Bed, allowance: Allowance) {
 fn a_call_beyond_the_allowance_says_when_to_retry() {
     let mut bed = Bed::new(1);
     bed.world
-        .trouble("lan", Trouble::Doubles(1.0), SECOND * 3_600);
+        .trouble("lan", TransportFault::Doubles(1.0), SECOND * 3_600);
     limited_provider(&mut bed, Allowance::new(2).refill(1, SECOND * 5));
     (0..2).for_each(|_| drop(bed.call(&query(), "").unwrap()));
     let error = bed.call(&query(), "over").unwrap_err();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use peerglass_net::subscriptions::{Publication, Subscribe};
-use peerglass_net::{Message, Net, Trouble};
+use peerglass_net::{Message, Net, TransportFault};
 use test_support::sized;
 
 use super::jobs::worker;
@@ -75,7 +75,9 @@ fn check_account(options: &Subscribe, names: &[&'static str], size: usize, fault
     scene.wait(5);
     accepted.take();
     match fault {
-        Fault::Loss => scene.world.trouble("lan", Trouble::Loss(0.3), SECOND * 100),
+        Fault::Loss => scene
+            .world
+            .trouble("lan", TransportFault::Loss(0.3), SECOND * 100),
         Fault::SlowLink => scene.world.set_rate("lan", 20_000),
         Fault::Outage => scene.world.partition(&["publisher"], SECOND * 40),
         Fault::Expiry | Fault::Removal => scene.world.partition(names, SECOND * 9_000),

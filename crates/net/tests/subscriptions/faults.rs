@@ -6,7 +6,7 @@ use std::rc::Rc;
 use futures::FutureExt;
 use peerglass_core::Rng;
 use peerglass_net::subscriptions::{Publication, Subscribe};
-use peerglass_net::{Net, Trouble};
+use peerglass_net::{Net, TransportFault};
 use test_support::{seeds, sized};
 
 use super::{SECOND, Scene, durable, member};
@@ -176,8 +176,12 @@ fn random_faults_lose_nothing_durable_and_repeat_or_reorder_nothing() {
                 1 | 2 => scene.world.restart(name),
                 3 => scene.publisher = scene.world.open("publisher"),
                 4 => scene.world.partition(&[name], lasting),
-                5 => scene.world.trouble("lan", Trouble::Loss(0.3), lasting),
-                6 => scene.world.trouble("lan", Trouble::Doubles(0.3), lasting),
+                5 => scene
+                    .world
+                    .trouble("lan", TransportFault::Loss(0.3), lasting),
+                6 => scene
+                    .world
+                    .trouble("lan", TransportFault::Doubles(0.3), lasting),
                 7 => scene.world.run_for(lasting),
                 _ => scene.world.run_for(lasting / 10_000),
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use peerglass_core::Rng;
 use peerglass_net::subscriptions::Publication;
-use peerglass_net::{Net, Trouble};
+use peerglass_net::{Net, TransportFault};
 use test_support::{seeds, sized};
 
 use super::{SECOND, Scene, durable};
@@ -141,7 +141,9 @@ fn a_healthy_pair_keeps_its_throughput_and_few_bytes_are_wasted() {
                 2 => scene
                     .world
                     .partition(&[name], rng.duration(SECOND, SECOND * 30)),
-                3 => scene.world.trouble("lan", Trouble::Doubles(0.1), SECOND),
+                3 => scene
+                    .world
+                    .trouble("lan", TransportFault::Doubles(0.1), SECOND),
                 _ => {}
             }
             let publication = Publication::new("t", vec![0; length]).skip_full();

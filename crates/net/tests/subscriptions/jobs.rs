@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use peerglass_core::Rng;
 use peerglass_net::subscriptions::{Publication, Subscribe, TopicErrorKind};
-use peerglass_net::{Message, Net, Priority, Redelivery, Trouble};
+use peerglass_net::{Message, Net, Priority, Redelivery, TransportFault};
 use test_support::{seeds, sized};
 
 use super::{SECOND, Scene, member};
@@ -332,8 +332,10 @@ fn under_random_faults_every_job_is_done_and_each_repetition_is_marked() {
             let time = rng.duration(SECOND, SECOND * 40);
             match rng.index(5) {
                 0 => scene.world.partition(&[name], time),
-                1 => scene.world.trouble("lan", Trouble::Loss(0.4), time),
-                2 => scene.world.trouble("lan", Trouble::Doubles(0.4), time),
+                1 => scene.world.trouble("lan", TransportFault::Loss(0.4), time),
+                2 => scene
+                    .world
+                    .trouble("lan", TransportFault::Doubles(0.4), time),
                 3 => {
                     scene.world.crash("publisher");
                     scene.publisher = scene.world.open("publisher");

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use futures::future::{Either, join, select};
 use peerglass_core::Rng;
-use peerglass_mail::{Carrier as About, Config, Frame, Tier};
+use peerglass_mail::{Config, Frame, Tier, TransportInfo};
 use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::testing::Packet;
-use peerglass_net::{Id, Message, Net, Trouble, World};
+use peerglass_net::{Id, Message, Net, TransportFault, World};
 use peerglass_record::Off;
 use test_support::sized;
 
@@ -73,18 +73,20 @@ impl Scene {
 
     /// Creates a scene with a private relay, and a LAN that comes up after 60.5 seconds.
     fn with_late_lan(seed: u64) -> Self {
-        let relay = About {
+        let relay = TransportInfo {
             typical: SECOND / 5,
             is_private: true,
-            ..About::new("relay", Tier::Relayed)
+            ..TransportInfo::new("relay", Tier::Relayed)
         };
-        let carriers = vec![About::new("lan", Tier::Direct), relay];
+        let transports = vec![TransportInfo::new("lan", Tier::Direct), relay];
         let config = Config {
             announce: SECOND / 2,
             ..Config::default()
         };
-        let mut scene = Self::of(World::with(seed, carriers, config, Box::new(Off)));
-        scene.world.trouble("lan", Trouble::Cut, SECOND * 121 / 2);
+        let mut scene = Self::of(World::with(seed, transports, config, Box::new(Off)));
+        scene
+            .world
+            .trouble("lan", TransportFault::Cut, SECOND * 121 / 2);
         scene
     }
 }
@@ -176,7 +178,9 @@ fn draining_waits_for_the_last_ones_and_counts_those_that_were_lost() {
         let publisher = scene.publisher.clone();
         scene.send(1, Duration::ZERO, &transient(1));
         if is_lost {
-            scene.world.trouble("lan", Trouble::Cut, SECOND / 100);
+            scene
+                .world
+                .trouble("lan", TransportFault::Cut, SECOND / 100);
         }
         scene
             .run(publisher.publish_with(transient(200_000)))
@@ -205,8 +209,8 @@ fn skip_full_skips_no_reader_that_keeps_up_at_any_round_trip() {
 
 #[test]
 fn skip_full_lets_no_slow_link_set_the_pace_of_the_others() {
-    let carriers = ["lan", "radio"].map(|it| About::new(it, Tier::Direct));
-    let mut scene = Scene::of(World::with_carriers(4, carriers.into()));
+    let transports = ["lan", "radio"].map(|it| TransportInfo::new(it, Tier::Direct));
+    let mut scene = Scene::of(World::with_carriers(4, transports.into()));
     scene.world.set_rate("radio", 20_000);
     scene.world.open_on("far", &["radio"]);
     let [near, far] = ["near", "far"].map(|name| scene.reader(name));
@@ -250,7 +254,9 @@ fn a_path_that_fails_in_a_batch_is_left_for_another() {
     let log = scene.reader("bob");
     scene.wait(60);
     scene.offer(2, SECOND, &transient(100_000));
-    scene.world.trouble("lan", Trouble::Cut, SECOND * 999);
+    scene
+        .world
+        .trouble("lan", TransportFault::Cut, SECOND * 999);
     scene.offer(15, SECOND, &transient(100_000));
     let missed: u64 = scene.drain().iter().map(|it| it.1).sum();
     assert_eq!(log.take().len() as u64 + missed, 17);
@@ -303,8 +309,8 @@ fn private_ones_that_keep_the_old_path_busy_do_not_keep_plain_ones_from_the_new(
 #[test]
 fn skip_full_waits_only_briefly_for_a_very_slow_link() {
     for rate in [250, 2_000] {
-        let carriers = ["lan", "radio"].map(|it| About::new(it, Tier::Direct));
-        let mut scene = Scene::of(World::with_carriers(13, carriers.into()));
+        let transports = ["lan", "radio"].map(|it| TransportInfo::new(it, Tier::Direct));
+        let mut scene = Scene::of(World::with_carriers(13, transports.into()));
         scene.world.set_rate("radio", rate);
         scene.world.open_on("far", &["radio"]);
         let [near, far] = ["near", "far"].map(|name| scene.reader(name));

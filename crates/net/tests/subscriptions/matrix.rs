@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use peerglass_mail::{Carrier as About, Config, Tier};
+use peerglass_mail::{Config, Tier, TransportInfo};
 use peerglass_net::subscriptions::{Publication, Subscribe};
-use peerglass_net::{Id, Net, Trouble, World};
+use peerglass_net::{Id, Net, TransportFault, World};
 use peerglass_record::Off;
 use test_support::sized;
 
@@ -229,10 +229,10 @@ impl Case {
             Transport::Connection => (STREAM, Tier::Direct, None),
             Transport::Radio => (4 * DATAGRAM, Tier::Slow, Some(100_000)),
         };
-        let link = About {
+        let link = TransportInfo {
             frame,
             typical: Duration::from_millis(if self.link == Link::Long { 300 } else { 5 }),
-            ..About::new("link", tier)
+            ..TransportInfo::new("link", tier)
         };
         let mut world = World::with(seed, vec![link], config(), Box::new(Off));
         world.set_discovery("link", self.transport != Transport::Connection);
@@ -259,7 +259,7 @@ impl Case {
         if self.link == Link::Lossy {
             scene
                 .world
-                .trouble("link", Trouble::Loss(0.02), SECOND * 9_999);
+                .trouble("link", TransportFault::Loss(0.02), SECOND * 9_999);
         }
         (scene, log)
     }

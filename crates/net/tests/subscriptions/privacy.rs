@@ -1,22 +1,22 @@
 //! Private publications of a peer that also has a plain transport.
 
-use peerglass_net::{About, Config, Message, Tier, Trouble, World};
+use peerglass_net::{Config, Message, Tier, TransportFault, TransportInfo, World};
 
 use super::jobs::worker;
 use super::{SECOND, Scene, durable, member};
 
 /// Returns a scene whose announcements are so rare that an idle LAN is silent.
 fn scene(seed: u64) -> Scene {
-    let tor = About {
+    let tor = TransportInfo {
         is_private: true,
-        ..About::new("tor", Tier::Relayed)
+        ..TransportInfo::new("tor", Tier::Relayed)
     };
     let config = Config {
         announce: SECOND * 86_400,
         ..Config::default()
     };
-    let carriers = vec![About::new("lan", Tier::Direct), tor];
-    let mut world = World::with(seed, carriers, config, Box::new(peerglass_record::Off));
+    let transports = vec![TransportInfo::new("lan", Tier::Direct), tor];
+    let mut world = World::with(seed, transports, config, Box::new(peerglass_record::Off));
     let publisher = world.open("publisher");
     Scene { world, publisher }
 }
@@ -33,8 +33,12 @@ fn a_private_publication_causes_no_plain_frame_despite_loss_an_outage_and_a_laps
         let _others = (scene.subscriber("carol", ">"), scene.contact("dave"));
         scene.wait(30);
         let wire = scene.world.capture();
-        scene.world.trouble("tor", Trouble::Loss(0.4), SECOND * 600);
-        scene.world.trouble("tor", Trouble::Cut, SECOND * outage);
+        scene
+            .world
+            .trouble("tor", TransportFault::Loss(0.4), SECOND * 600);
+        scene
+            .world
+            .trouble("tor", TransportFault::Cut, SECOND * outage);
         assert_eq!(scene.publish("t", private("a")), 2);
         scene.wait(1200);
         assert_eq!(scene.read(&all), "a");
@@ -60,19 +64,21 @@ fn a_subscriber_without_a_private_path_gets_only_plain_publications() {
 
 #[test]
 fn a_worker_that_cannot_witness_for_a_private_job_still_gets_plain_ones() {
-    for carriers in [&["lan"][..], &["lan", "tor"]] {
+    for transports in [&["lan"][..], &["lan", "tor"]] {
         let mut scene = scene(2);
         let (_alice, first) = scene.subscriber("alice", worker(1));
         scene.publish("t", private("a"));
         let _running = scene.run(first.next()).unwrap();
-        scene.world.open_on("bob", carriers);
+        scene.world.open_on("bob", transports);
         let (_bob, second) = scene.subscriber("bob", worker(1));
         scene.wait(30);
-        scene.world.trouble("tor", Trouble::Cut, SECOND * 9_000);
+        scene
+            .world
+            .trouble("tor", TransportFault::Cut, SECOND * 9_000);
         scene.wait(200);
         scene.publish("t", "b");
         let job = scene.world.run_within(SECOND * 60, second.next()).flatten();
-        assert_eq!(job.unwrap().text(), Some("b"), "{carriers:?}");
+        assert_eq!(job.unwrap().text(), Some("b"), "{transports:?}");
     }
 }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
 use peerglass_net::subscriptions::Publication;
-use peerglass_net::{About, Config, Net, Settings, Tier, World};
+use peerglass_net::{Config, Net, Settings, Tier, TransportInfo, World};
 use peerglass_record::json::put_record;
 use peerglass_record::{Capture, Record, Recorder};
 use tempfile::TempDir;
@@ -27,7 +27,7 @@ impl Recorder for Lines {
 
 impl Lines {
     fn scene(&self) -> Scene {
-        let lan = About::new("lan", Tier::Direct);
+        let lan = TransportInfo::new("lan", Tier::Direct);
         let lines = Box::new(self.clone());
         Scene::of(World::with(1, vec![lan], Config::default(), lines))
     }

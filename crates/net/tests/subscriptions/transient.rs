@@ -3,7 +3,7 @@
 use futures::FutureExt;
 use futures::future::Either;
 use peerglass_net::subscriptions::{Publication, Subscribe, Subscriber, TopicErrorKind};
-use peerglass_net::{About, Message, Tier, Trouble, World};
+use peerglass_net::{Message, Tier, TransportFault, TransportInfo, World};
 use test_support::sized;
 
 use super::{SECOND, Scene, durable, member};
@@ -205,12 +205,12 @@ fn on_a_bad_network_they_arrive_in_order_and_at_most_once_and_the_rest_is_counte
         let mut scene = Scene::new(seed);
         let (_bob, all) = scene.subscriber("bob", ">");
         scene.stream(1, |it| numbered("t", it), [&all]);
-        for trouble in [Trouble::Loss(0.02), Trouble::Doubles(0.5)] {
-            scene.world.trouble("lan", trouble, SECOND * 5);
+        for fault in [TransportFault::Loss(0.02), TransportFault::Doubles(0.5)] {
+            scene.world.trouble("lan", fault, SECOND * 5);
         }
         scene
             .world
-            .trouble("lan", Trouble::Delay(SECOND / 4), SECOND / 2);
+            .trouble("lan", TransportFault::Delay(SECOND / 4), SECOND / 2);
         let [read] = scene.stream(2_000, |it| numbered(["a", "b"][it / 3 % 2], it), [&all]);
         assert!(read.is_sorted_by(|a, b| a < b) && (1_000..2_000).contains(&read.len()));
         // The publisher learns of the last losses with its next probe.
@@ -379,10 +379,10 @@ fn drain_reports_those_that_a_silent_subscriber_has_not_confirmed() {
 
 #[test]
 fn a_plain_one_does_not_overtake_a_private_one_on_the_same_path() {
-    let tor = About {
+    let tor = TransportInfo {
         is_private: true,
         typical: SECOND / 5,
-        ..About::new("tor", Tier::Relayed)
+        ..TransportInfo::new("tor", Tier::Relayed)
     };
     let mut world = World::with_carriers(1, vec![tor]);
     let publisher = world.open("publisher");

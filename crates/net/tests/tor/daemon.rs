@@ -3,8 +3,8 @@
 use std::os::unix::fs::PermissionsExt;
 
 use peerglass_net::Settings;
-use peerglass_net::carriers::{Tor, TorOptions};
 use peerglass_net::connect::Mode;
+use peerglass_net::transports::{Tor, TorOptions};
 
 use super::fake::{FakeTor, PASSWORD};
 use super::{anonymous, onion, wait_for_tor};

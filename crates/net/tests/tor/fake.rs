@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use data_encoding::{BASE32_NOPAD, BASE64, HEXUPPER_PERMISSIVE as HEX};
 use hmac::{Hmac, KeyInit, Mac};
-use peerglass_net::carriers::TorOptions;
+use peerglass_net::transports::TorOptions;
 use sha2::{Digest, Sha256, Sha512};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};

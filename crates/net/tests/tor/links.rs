@@ -8,9 +8,9 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use peerglass_mail::Frame;
-use peerglass_net::carriers::{Hub, Plug, Tor};
 use peerglass_net::testing::Conformance;
-use peerglass_net::{About, Address, Carrier, Message, Net, Settings, Signal, State};
+use peerglass_net::transports::{Hub, Plug, Tor};
+use peerglass_net::{Address, Message, Net, Settings, Signal, State, Transport, TransportInfo};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -109,8 +109,8 @@ struct Counted(Plug, Arc<AtomicUsize>);
 
 const BODY: [u8; 900] = [7; 900];
 
-impl Carrier for Counted {
-    fn about(&self) -> About {
+impl Transport for Counted {
+    fn about(&self) -> TransportInfo {
         self.0.about()
     }
 

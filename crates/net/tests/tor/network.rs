@@ -6,9 +6,9 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
-use peerglass_net::carriers::{Tor, TorOptions};
 use peerglass_net::testing::Conformance;
-use peerglass_net::{Item, Message, Net, Public, Request, State};
+use peerglass_net::transports::{Tor, TorOptions};
+use peerglass_net::{Item, Message, Net, PublicKey, Request, State};
 
 use super::{LIMIT, anonymous, onion, soon, wait_for_tor};
 
@@ -86,7 +86,7 @@ fn start_bob(file: &Path) -> (Process, String) {
     (bob, address.expect("bob has not started"))
 }
 
-async fn count_at(alice: &Net, bob: Public) -> String {
+async fn count_at(alice: &Net, bob: PublicKey) -> String {
     let request = Request::new("count", "").private().timeout(LIMIT);
     let answer = alice.request_with(bob, request).await.unwrap();
     String::from_utf8_lossy(answer.payload().body()).into_owned()

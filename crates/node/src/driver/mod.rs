@@ -99,7 +99,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use libp2p::swarm::SwarmEvent;
 use libp2p::{Multiaddr, Swarm};
-use peerglass_core::{Acquaintances, Cx, Describe, Effect, Fields, Protocol, Shown, Sink, Time};
+use peerglass_core::{Cx, Describe, Effect, Fields, PeerKeys, Protocol, Shown, Sink, Time};
 use peerglass_stack::{Command, Privacy, Stack};
 use peerglass_trace::{Cause, What};
 use peerglass_wired::Timers;
@@ -352,7 +352,7 @@ impl Driver {
         };
         let now = self.env.log.now();
         let me = self.env.book.me();
-        let known = Acquaintances::Known(&self.env.book);
+        let known = PeerKeys::Known(&self.env.book);
         let mut cx = Cx::new(now, me, &self.config, known, &mut rng, &mut effects);
         run(&mut self.stack, &mut cx);
         for effect in effects.list {
@@ -369,7 +369,7 @@ impl Driver {
         self.snapshot.update(
             now,
             self.env.book.me(),
-            Acquaintances::Known(&self.env.book),
+            PeerKeys::Known(&self.env.book),
             |show| self.stack.show(&self.config, show),
             |mut step| self.env.log.step(now, cause, &mut step),
         );

@@ -2,7 +2,7 @@
 //!
 //! A lookup sends nothing itself: the caller feeds it responses and asks for the next peer.
 
-use peerglass_core::{Acquaintances, Key, Peer};
+use peerglass_core::{Key, Peer, PeerKeys};
 
 use super::table::{MAX_NEARER, Way};
 use super::wire::MAX_LIST_LEN;
@@ -121,7 +121,7 @@ impl Lookup {
     ///
     /// The key's closest predecessor has the most accurate list of the key's successors. If that
     /// peer has failed, the next closest peer's list is used.
-    pub(super) fn adopt_fallback(&mut self, known: Acquaintances<'_>) {
+    pub(super) fn adopt_fallback(&mut self, known: PeerKeys<'_>) {
         let Some((reporter_distance, _)) = self.after else {
             return;
         };
@@ -134,13 +134,13 @@ impl Lookup {
     }
 
     /// Returns the clockwise distance from `peer` to the key.
-    fn distance_to_key(&self, peer: Peer, known: Acquaintances<'_>) -> u64 {
+    fn distance_to_key(&self, peer: Peer, known: PeerKeys<'_>) -> u64 {
         self.key.high().wrapping_sub(known.key_high(peer))
     }
 
     /// Returns the next peer to query: an owner if they are known, otherwise the key's closest
     /// predecessor that has not been queried.
-    pub(super) fn next(&mut self, known: Acquaintances<'_>) -> Option<Candidate> {
+    pub(super) fn next(&mut self, known: PeerKeys<'_>) -> Option<Candidate> {
         let next = if let Some(owners) = &mut self.owners {
             owners.pop()
         } else {

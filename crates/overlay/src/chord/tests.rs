@@ -1,4 +1,4 @@
-use peerglass_core::{Acquaintances, Cx, Effect, Key, Outcome, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Key, Outcome, Peer, PeerKeys, Protocol, Rng, Time};
 
 use super::table::Table;
 use super::{Chord, Config, Message, Way};
@@ -7,8 +7,8 @@ use crate::position::Position;
 const SEED: u64 = 7;
 
 /// Returns peers 0 to 19 in ring order.
-fn ring() -> (Acquaintances<'static>, Vec<Peer>) {
-    let known = Acquaintances::derived(SEED);
+fn ring() -> (PeerKeys<'static>, Vec<Peer>) {
+    let known = PeerKeys::derived(SEED);
     let mut ring: Vec<Peer> = (0..20).map(Peer).collect();
     ring.sort_unstable_by_key(|peer| known.key_high(*peer));
     (known, ring)
@@ -16,7 +16,7 @@ fn ring() -> (Acquaintances<'static>, Vec<Peer>) {
 
 /// Returns a key just before the position of `peer`.
 fn before(peer: Peer) -> Key {
-    let mut bytes = Acquaintances::derived(SEED).key(peer).to_bytes();
+    let mut bytes = PeerKeys::derived(SEED).key(peer).to_bytes();
     bytes[7] = bytes[7].wrapping_sub(1);
     Key::from_bytes(bytes)
 }

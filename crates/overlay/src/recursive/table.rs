@@ -178,11 +178,11 @@ impl Contacts for Table {
 
 #[cfg(test)]
 mod tests {
-    use peerglass_core::Acquaintances;
+    use peerglass_core::PeerKeys;
 
     use super::*;
 
-    const KNOWN: Acquaintances<'static> = Acquaintances::derived(3);
+    const KNOWN: PeerKeys<'static> = PeerKeys::derived(3);
 
     /// Returns the table of peer 0, with bucket size `limit`, after messages from 100 other peers.
     fn table(limit: u32) -> (Table, Position<'static>) {

@@ -12,7 +12,7 @@ use std::sync::{Mutex, PoisonError};
 use peerglass_check::Gap;
 use peerglass_lab::hunt::{Drawing, Hunt, Watcher};
 use peerglass_lab::internal::{described_sends, has_diverged, hunt_externally, invariant_names};
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_lab::search::Options;
 use peerglass_lab::{RunError, Scenario};
 use peerglass_trace::Off;
@@ -44,7 +44,7 @@ pub(crate) fn search_built_in(
 ) -> PyResult<Bound<'_, PyDict>> {
     let scenario = read(text, &file, None)?.0;
     let result = PyDict::new(py);
-    let names = invariant_names(&scenario, &Laws::all(), request.seed.is_some());
+    let names = invariant_names(&scenario, &Invariants::all(), request.seed.is_some());
     result.set_item("invariants", names)?;
     let scenario = scenario.with_model(request.model());
     let case = match request.seed {
@@ -69,7 +69,7 @@ pub(crate) fn follow_order(
 ) -> PyResult<Bound<'_, PyDict>> {
     let scenario = read(text, &file, None)?.0;
     let result = PyDict::new(py);
-    let laws = Laws::all();
+    let laws = Invariants::all();
     result.set_item("invariants", invariant_names(&scenario, &laws, false))?;
     let order = scenario.order().iter();
     let described = order.map(|turn| (has_diverged(turn), described_sends(turn)));
@@ -126,7 +126,7 @@ fn prepare(scenario: Scenario, request: &Request) -> PyResult<Hunt> {
         most: request.max_faults as usize,
         byzantine: false,
     };
-    let hunt = Hunt::new(scenario, Laws::all(), fault_limits);
+    let hunt = Hunt::new(scenario, Invariants::all(), fault_limits);
     let hunt = hunt.map_err(|why| raise("use the scenario", &why))?;
     Ok(hunt.with_kinds(&request.kinds()?))
 }
@@ -138,7 +138,7 @@ fn check(
     result: &Bound<'_, PyDict>,
 ) -> PyResult<Option<Scenario>> {
     let (limits, model) = request.limits()?;
-    let laws = Laws::all();
+    let laws = Invariants::all();
     let options = Options {
         laws,
         reach,

@@ -6,12 +6,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use peerglass_core::describe::Step;
 use peerglass_core::show::DRAWING;
 use peerglass_lab::Scenario;
-use peerglass_lab::internal::{DescribedPeer, ExternalLaws, set_external_laws};
+use peerglass_lab::internal::{DescribedPeer, ExternalInvariants, set_external_laws};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use super::probes::untimed_gap;
-use crate::laws;
+use crate::invariants;
 use crate::stepping::fields_to_python;
 
 /// A Python function that gets each peer's `up`, state records and events, and returns the
@@ -59,7 +59,7 @@ impl PythonInvariants {
     }
 }
 
-impl ExternalLaws for PythonInvariants {
+impl ExternalInvariants for PythonInvariants {
     fn judge(&self, peers: &[DescribedPeer]) -> Option<String> {
         if self.raised().is_none() {
             match Python::attach(|py| self.call(py, peers)) {
@@ -92,6 +92,6 @@ pub(crate) fn judge_world(
     world: &Bound<'_, PyAny>,
 ) -> PyResult<Verdict> {
     let mut untimed = Vec::new();
-    let broken = laws::judge(&invariants, world, &mut |it| untimed.push(untimed_gap(it)))?;
+    let broken = invariants::judge(&invariants, world, &mut |it| untimed.push(untimed_gap(it)))?;
     Ok((broken, untimed))
 }

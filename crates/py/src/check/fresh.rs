@@ -11,7 +11,7 @@ use super::order::EventData;
 use super::{ClassSystem, Sent, effects, seen_peer};
 use crate::data::Data;
 use crate::error::is_interrupt;
-use crate::laws::state_of;
+use crate::invariants::state_of;
 
 /// The reason why a run on fresh peers ends early.
 pub(super) enum Stop {

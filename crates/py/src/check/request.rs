@@ -5,7 +5,7 @@ use std::time::Duration;
 use peerglass_check::hunt::{Hunt, Recorded};
 use peerglass_check::script::Cue;
 use peerglass_check::search::Injected;
-use peerglass_check::{Limits, Model, Surprise};
+use peerglass_check::{InjectedFault, Limits, Model};
 use peerglass_lab::hunt::{FaultKind, FaultKindError};
 use peerglass_lab::internal::stream_threshold;
 use peerglass_lab::scenario::BandwidthSpec;
@@ -90,11 +90,11 @@ impl Request {
     }
 
     /// Returns a fault that the search injects into packets, and not into streams.
-    pub(super) fn packet_only_fault(&self, kinds: &[Surprise]) -> Option<&'static str> {
-        let injects = |kind: Surprise| self.max_faults > 0 && kinds.contains(&kind);
-        if injects(Surprise::Lost) {
+    pub(super) fn packet_only_fault(&self, kinds: &[InjectedFault]) -> Option<&'static str> {
+        let injects = |kind: InjectedFault| self.max_faults > 0 && kinds.contains(&kind);
+        if injects(InjectedFault::Lost) {
             Some("loss")
-        } else if injects(Surprise::Copied) {
+        } else if injects(InjectedFault::Copied) {
             Some("duplication")
         } else {
             (!self.fifo).then_some("reordering")

@@ -7,7 +7,7 @@
 use std::path::PathBuf;
 use std::time::UNIX_EPOCH;
 
-use peerglass_net::carriers::covert::{Covert, Grant};
+use peerglass_net::transports::covert::{Covert, Grant};
 use pyo3::prelude::*;
 
 use super::seconds;

@@ -4,7 +4,7 @@
 //! *federation* is its policy between two networks, the *inside* and the *outside*: only listed
 //! traffic crosses.
 
-use peerglass_net::Public;
+use peerglass_net::PublicKey;
 use peerglass_net::gateways::{Allow, Federation, Route};
 use pyo3::prelude::*;
 
@@ -39,7 +39,7 @@ impl Lists {
     }
 }
 
-fn read_keys(texts: &[String]) -> PyResult<Vec<Public>> {
+fn read_keys(texts: &[String]) -> PyResult<Vec<PublicKey>> {
     texts.iter().map(|text| read_key(text)).collect()
 }
 
@@ -101,7 +101,7 @@ impl NetGateways {
             let routes = net.routes().await;
             let routes = routes.map_err(|why| raise("list the routes", &why))?;
             let fields = |route: Route| {
-                let via: Vec<String> = route.via.iter().map(Public::to_string).collect();
+                let via: Vec<String> = route.via.iter().map(PublicKey::to_string).collect();
                 let to = route.to.to_string();
                 let rtt = route.rtt.as_secs_f64();
                 (to, via, rtt, route.is_slow, route.is_filtered)

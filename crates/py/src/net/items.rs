@@ -10,7 +10,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use peerglass_net::payload::Format;
 use peerglass_net::topics::Subscription;
-use peerglass_net::{Id, Net, Payload, Priority, Public, Question, Received};
+use peerglass_net::{Id, Net, Payload, Priority, PublicKey, Question, Received};
 use peerglass_net::{Incoming, ReceivedBroadcast, Redelivery};
 use pyo3::exceptions::PyValueError;
 use pyo3::intern;
@@ -179,7 +179,7 @@ impl<'py> IntoPyObject<'py> for IncomingItem {
 
     fn into_pyobject(self, py: Python<'py>) -> PyResult<Self::Output> {
         let fields = PyDict::new(py);
-        let set_content = |from: Public, id: Id, topic: &str, payload: &Payload| {
+        let set_content = |from: PublicKey, id: Id, topic: &str, payload: &Payload| {
             fields.set_item(intern!(py, "sender"), from.to_string())?;
             fields.set_item(intern!(py, "id"), id.to_string())?;
             fields.set_item(intern!(py, "topic"), topic)?;

@@ -1,6 +1,6 @@
 //! An author's additions to a replay: captions, an opening and drawings (`docs/drawings.md`).
 
-use peerglass_core::{Acquaintances, Peer, Show, Shown, Time};
+use peerglass_core::{Peer, PeerKeys, Show, Shown, Time};
 
 use super::build;
 use super::drawings::Caption;
@@ -52,9 +52,8 @@ impl Replay {
             draw(show);
         };
         let now = Time::ZERO + core::time::Duration::try_from_secs_f64(start).unwrap_or_default();
-        // Encodes the drawings as state records, as a driver does. `Acquaintances` is the table of
-        // the peers' keys.
-        Shown::default().update(now, peer, Acquaintances::derived(0), checked, |change| {
+        // Encodes the drawings as state records, as a driver does.
+        Shown::default().update(now, peer, PeerKeys::derived(0), checked, |change| {
             let fields = change.step.fields.iter();
             let fields = fields.map(|field| (field.name.to_owned(), field.value.to_value()));
             let record = crate::Row {

@@ -1,6 +1,6 @@
 //! [`Bench`]: one peer, whose inputs a test supplies and whose effects it reads.
 
-use peerglass_core::{Acquaintances, Cx, Effect, Operation, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Operation, Peer, PeerKeys, Protocol, Rng, Time};
 
 use super::stored;
 use crate::{Block, Cid, Config, Event, FetchError, Message, Presence, Transfer, Want, WantKind};
@@ -31,7 +31,7 @@ impl Bench {
         f: impl FnOnce(&mut Transfer, &mut Cx<'_, Transfer>) -> R,
     ) -> R {
         self.effects.clear();
-        let known = Acquaintances::derived(1);
+        let known = PeerKeys::derived(1);
         let mut rng = Rng::new(1);
         let effects = &mut self.effects;
         let mut cx = Cx::new(self.now, Peer(0), &self.config, known, &mut rng, effects);

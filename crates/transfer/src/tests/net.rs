@@ -7,7 +7,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::{Acquaintances, Cx, Effect, Operation, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Operation, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_store::Cid;
 
 use crate::tests::bench::sent;
@@ -207,7 +207,7 @@ impl Net {
             self.now,
             peer,
             &self.config,
-            Acquaintances::derived(1),
+            PeerKeys::derived(1),
             &mut host.rng,
             &mut effects,
         );

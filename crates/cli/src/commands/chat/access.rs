@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use chrono::{DateTime, Local};
 use peerglass_core::plain::one_line;
-use peerglass_net::carriers::covert::{Covert, CovertError, Grant};
+use peerglass_net::transports::covert::{Covert, CovertError, Grant};
 use serde::Serialize;
 
 /// The lifetime of an access line.

@@ -19,7 +19,7 @@ pub(super) struct Transports {
     folder: PathBuf,
     settings: Option<PathBuf>,
     /// The values of `--transports`.
-    carriers: Vec<String>,
+    transports: Vec<String>,
     /// The transports that the flags, the environment and the settings file select together.
     pub(super) names: Vec<String>,
     /// Whether the user has requested these transports, so that the chat must not run without them.
@@ -55,7 +55,7 @@ impl Transports {
         Ok(Self {
             folder,
             settings: args.settings.clone(),
-            carriers: args.carriers.clone(),
+            transports: args.carriers.clone(),
             names,
             are_required: are_selected || has_friends || is_concealed || args.no_lan,
             warning: settings.warning(),
@@ -78,7 +78,7 @@ impl Transports {
         let mut settings = Settings::new("");
         let mut relays = Vec::new();
         if !lan.is_beyond() {
-            settings = read(self.settings.as_deref(), &self.carriers).blaming_input(doing)?;
+            settings = read(self.settings.as_deref(), &self.transports).blaming_input(doing)?;
             relays = self.files.resolve_relays(&self.peers).await?;
         }
         let options = || Options {
@@ -132,12 +132,12 @@ fn doing() -> String {
 }
 
 /// Reads the settings. `carriers` override the environment, which overrides the file.
-fn read(file: Option<&Path>, carriers: &[String]) -> Result<Settings, SettingsError> {
+fn read(file: Option<&Path>, transports: &[String]) -> Result<Settings, SettingsError> {
     let settings = match file {
         Some(file) => Settings::read(file)?,
         None => Settings::new(""),
     };
-    match carriers {
+    match transports {
         [] => settings.environment(),
         names => settings.environment()?.carriers(names),
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use peerglass_core::{Acquaintances, Peer, Time};
+use peerglass_core::{Peer, PeerKeys, Time};
 use peerglass_kad::{Name, Target};
 use peerglass_stack::{Command, Tag};
 
@@ -119,7 +119,7 @@ impl Orders {
 impl OperationsBuilder<'_, '_> {
     pub(super) fn find_node(&mut self, target: Target, peer: Peer, at: Time) -> Tag {
         let tag = Asked::Lookup(self.operations.lookups.len() as u32).tag();
-        let key = target.key(Acquaintances::derived(self.planner.seed));
+        let key = target.key(PeerKeys::derived(self.planner.seed));
         self.operations.lookups.push(Lookup { tag, peer, at, key });
         self.schedule(at, peer, Command::FindNode { tag, target });
         tag

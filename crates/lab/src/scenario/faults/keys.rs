@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::behaviour::{BehaviourKeys, BehaviourWord};
-use super::{DiskState, Fault, FaultSpec, Lie, LinkTrouble, Near, PeerTrouble};
+use super::{DiskState, Fault, FaultSpec, Lie, LinkFaultSpec, Near, PeerFaultSpec};
 use crate::scenario::Scope;
 use crate::units::{Rate, Share, Skew, Span};
 
@@ -239,17 +239,17 @@ impl FaultKeys {
 
     fn fault(self) -> Result<Fault, String> {
         let what = match self.kind {
-            Kind::Crash => PeerTrouble::Crash {
+            Kind::Crash => PeerFaultSpec::Crash {
                 keep_state: self.keep_state.unwrap_or(true),
             },
-            Kind::Restart => PeerTrouble::Restart {
+            Kind::Restart => PeerFaultSpec::Restart {
                 keep_state: self.keep_state.unwrap_or(true),
             },
             Kind::Freeze => {
                 self.need(self.lasting, "for", "the duration of the pause")?;
-                PeerTrouble::Freeze
+                PeerFaultSpec::Freeze
             }
-            Kind::Slow => PeerTrouble::Slow {
+            Kind::Slow => PeerFaultSpec::Slow {
                 each: self.need(
                     self.each,
                     "each",
@@ -263,7 +263,7 @@ impl FaultKeys {
                         .to_owned(),
                 );
             }
-            Kind::Clock => PeerTrouble::Clock {
+            Kind::Clock => PeerFaultSpec::Clock {
                 skew: self.skew.unwrap_or_default(),
                 drift_ppm: self.drift_ppm.unwrap_or_default(),
             },
@@ -272,17 +272,17 @@ impl FaultKeys {
                     "a throttle needs `up` or `down`, the limited link rates, or both".to_owned(),
                 );
             }
-            Kind::Throttle => PeerTrouble::Throttle {
+            Kind::Throttle => PeerFaultSpec::Throttle {
                 up: self.up,
                 down: self.down,
             },
-            Kind::Disk => PeerTrouble::Disk {
+            Kind::Disk => PeerFaultSpec::Disk {
                 state: self.need(self.state, "state", "\"full\", \"broken\" or \"corrupt\"")?,
             },
             Kind::Byzantine => {
                 let words = "one of \"silent\", \"delay\", \"replay\", \"corrupt\", \
                              \"equivocate\", \"lie\", \"drop\", \"free-ride\"";
-                PeerTrouble::Byzantine {
+                PeerFaultSpec::Byzantine {
                     behaviour: self.need(self.behaviour()?, "behaviour", words)?,
                 }
             }
@@ -312,14 +312,14 @@ impl FaultKeys {
     fn links(self) -> Result<Fault, String> {
         let share = |what| self.need(self.share, "share", what);
         let what = match self.kind {
-            Kind::Delay => LinkTrouble::Delay(self.need(
+            Kind::Delay => LinkFaultSpec::Delay(self.need(
                 self.extra,
                 "extra",
                 "how much longer packets take",
             )?),
-            Kind::Loss => LinkTrouble::Loss(share("how many packets are lost")?),
-            Kind::Duplicate => LinkTrouble::Duplicate(share("how many packets arrive twice")?),
-            _ => LinkTrouble::Corrupt(share("how many packets arrive with flipped bits")?),
+            Kind::Loss => LinkFaultSpec::Loss(share("how many packets are lost")?),
+            Kind::Duplicate => LinkFaultSpec::Duplicate(share("how many packets arrive twice")?),
+            _ => LinkFaultSpec::Corrupt(share("how many packets arrive with flipped bits")?),
         };
         Ok(Fault::Links {
             from: self.from.unwrap_or_default(),
@@ -388,34 +388,34 @@ impl From<FaultSpec> for FaultKeys {
         match fault.what.clone() {
             Fault::Peers { who, what } => {
                 let keys = match what {
-                    PeerTrouble::Crash { keep_state } => Self {
+                    PeerFaultSpec::Crash { keep_state } => Self {
                         keep_state: Some(keep_state),
                         ..blank(Kind::Crash)
                     },
-                    PeerTrouble::Restart { keep_state } => Self {
+                    PeerFaultSpec::Restart { keep_state } => Self {
                         keep_state: Some(keep_state),
                         ..blank(Kind::Restart)
                     },
-                    PeerTrouble::Freeze => blank(Kind::Freeze),
-                    PeerTrouble::Slow { each } => Self {
+                    PeerFaultSpec::Freeze => blank(Kind::Freeze),
+                    PeerFaultSpec::Slow { each } => Self {
                         each: Some(each),
                         ..blank(Kind::Slow)
                     },
-                    PeerTrouble::Clock { skew, drift_ppm } => Self {
+                    PeerFaultSpec::Clock { skew, drift_ppm } => Self {
                         skew: Some(skew),
                         drift_ppm: Some(drift_ppm),
                         ..blank(Kind::Clock)
                     },
-                    PeerTrouble::Throttle { up, down } => Self {
+                    PeerFaultSpec::Throttle { up, down } => Self {
                         up,
                         down,
                         ..blank(Kind::Throttle)
                     },
-                    PeerTrouble::Disk { state } => Self {
+                    PeerFaultSpec::Disk { state } => Self {
                         state: Some(state),
                         ..blank(Kind::Disk)
                     },
-                    PeerTrouble::Byzantine { behaviour } => {
+                    PeerFaultSpec::Byzantine { behaviour } => {
                         blank(Kind::Byzantine).with_behaviour(behaviour)
                     }
                 };
@@ -426,19 +426,19 @@ impl From<FaultSpec> for FaultKeys {
             }
             Fault::Links { from, to, what } => {
                 let keys = match what {
-                    LinkTrouble::Delay(extra) => Self {
+                    LinkFaultSpec::Delay(extra) => Self {
                         extra: Some(extra),
                         ..blank(Kind::Delay)
                     },
-                    LinkTrouble::Loss(share) => Self {
+                    LinkFaultSpec::Loss(share) => Self {
                         share: Some(share),
                         ..blank(Kind::Loss)
                     },
-                    LinkTrouble::Duplicate(share) => Self {
+                    LinkFaultSpec::Duplicate(share) => Self {
                         share: Some(share),
                         ..blank(Kind::Duplicate)
                     },
-                    LinkTrouble::Corrupt(share) => Self {
+                    LinkFaultSpec::Corrupt(share) => Self {
                         share: Some(share),
                         ..blank(Kind::Corrupt)
                     },

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{DiskState, Fault, FaultSpec, LinkTrouble, Near, PeerTrouble};
+use super::{DiskState, Fault, FaultSpec, LinkFaultSpec, Near, PeerFaultSpec};
 
 impl fmt::Display for FaultSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -16,7 +16,7 @@ impl fmt::Display for FaultSpec {
         if let (
             Some(_),
             Fault::Peers {
-                what: PeerTrouble::Crash { keep_state: false },
+                what: PeerFaultSpec::Crash { keep_state: false },
                 ..
             },
         ) = (self.lasting, &self.what)
@@ -37,26 +37,26 @@ impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Fault::Peers { who, what } => match what {
-                PeerTrouble::Crash { .. } => write!(f, "crash {who}"),
-                PeerTrouble::Restart { keep_state: true } => {
+                PeerFaultSpec::Crash { .. } => write!(f, "crash {who}"),
+                PeerFaultSpec::Restart { keep_state: true } => {
                     write!(f, "restart {who} with their state")
                 }
-                PeerTrouble::Restart { keep_state: false } => {
+                PeerFaultSpec::Restart { keep_state: false } => {
                     write!(f, "restart {who} without their state")
                 }
-                PeerTrouble::Freeze => write!(f, "freeze {who}"),
+                PeerFaultSpec::Freeze => write!(f, "freeze {who}"),
                 // "Over everything" means processing time per message, timer and command.
-                PeerTrouble::Slow { each } => write!(f, "slow {who}: {each} over everything"),
-                PeerTrouble::Clock { skew, drift_ppm } => {
+                PeerFaultSpec::Slow { each } => write!(f, "slow {who}: {each} over everything"),
+                PeerFaultSpec::Clock { skew, drift_ppm } => {
                     write!(f, "clock {who}: jumps {skew}, drifts {drift_ppm} ppm")
                 }
-                PeerTrouble::Throttle { up, down } => {
+                PeerFaultSpec::Throttle { up, down } => {
                     write!(f, "throttle {who}:")?;
                     up.iter().try_for_each(|up| write!(f, " up {up}"))?;
                     down.iter().try_for_each(|down| write!(f, " down {down}"))
                 }
-                PeerTrouble::Disk { state } => write!(f, "disk {who}: {}", state.name()),
-                PeerTrouble::Byzantine { behaviour } => write!(f, "byzantine {who}: {behaviour}"),
+                PeerFaultSpec::Disk { state } => write!(f, "disk {who}: {}", state.name()),
+                PeerFaultSpec::Byzantine { behaviour } => write!(f, "byzantine {who}: {behaviour}"),
             },
             Fault::Links { from, to, what } => write!(f, "{what} from {from} to {to}"),
             Fault::Partition {
@@ -104,13 +104,13 @@ impl fmt::Display for Fault {
     }
 }
 
-impl fmt::Display for LinkTrouble {
+impl fmt::Display for LinkFaultSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            LinkTrouble::Delay(extra) => write!(f, "delay {extra}"),
-            LinkTrouble::Loss(share) => write!(f, "loss {share}"),
-            LinkTrouble::Duplicate(share) => write!(f, "duplicate {share}"),
-            LinkTrouble::Corrupt(share) => write!(f, "corrupt {share}"),
+            LinkFaultSpec::Delay(extra) => write!(f, "delay {extra}"),
+            LinkFaultSpec::Loss(share) => write!(f, "loss {share}"),
+            LinkFaultSpec::Duplicate(share) => write!(f, "duplicate {share}"),
+            LinkFaultSpec::Corrupt(share) => write!(f, "corrupt {share}"),
         }
     }
 }

@@ -40,19 +40,19 @@ impl Server {
         let mut rng = cx.rng().clone();
         let now = cx.now();
         let me = cx.me();
-        let acquaintances = cx.acquaintances();
+        let peer_keys = cx.acquaintances();
         let mut application = Application {
             digest: &mut self.digest,
             cx,
         };
         let sink = &mut application;
-        let mut inner = Cx::new(now, me, &config.raft, acquaintances, &mut rng, sink);
+        let mut inner = Cx::new(now, me, &config.raft, peer_keys, &mut rng, sink);
         handler(&mut self.raft, &mut inner);
         let index = self.raft.commit();
         if config.snapshot > 0 && index >= self.raft.log().snapshot_at().index + config.snapshot {
             let state = (*application.digest).into();
             let sink = &mut application;
-            let mut inner = Cx::new(now, me, &config.raft, acquaintances, &mut rng, sink);
+            let mut inner = Cx::new(now, me, &config.raft, peer_keys, &mut rng, sink);
             let snapshot = Command::Snapshot { index, state };
             self.raft.on_command(snapshot, &mut inner);
         }

@@ -8,7 +8,7 @@ use peerglass_lab::Scenario;
 use peerglass_lab::search::{self, Searcher};
 use peerglass_lab::subject::{Heard, Operation, Subject};
 use peerglass_sim::Frames;
-use peerglass_sim::laws::{Breach, Law, Shown, Verdict};
+use peerglass_sim::invariants::{Breach, Invariant, Shown, Verdict};
 use serde::Deserialize;
 
 /// A protocol: a pseudo-random table from peer, phase and input to a reaction.
@@ -195,12 +195,12 @@ impl<const COMPARES: bool> Subject for Generated<COMPARES> {
         Machine::default()
     }
 
-    fn law(&self, _: &str) -> Option<Box<dyn Law<Machine, Heard<Machine>>>> {
+    fn law(&self, _: &str) -> Option<Box<dyn Invariant<Machine, Heard<Machine>>>> {
         Some(Box::new(self.clone()))
     }
 }
 
-impl<const COMPARES: bool> Law<Machine, Heard<Machine>> for Generated<COMPARES> {
+impl<const COMPARES: bool> Invariant<Machine, Heard<Machine>> for Generated<COMPARES> {
     fn name(&self) -> &'static str {
         "avoids"
     }

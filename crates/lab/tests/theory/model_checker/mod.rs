@@ -15,7 +15,7 @@ use peerglass_check::{Gap, Gaps, Limits, Native, View, explore};
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_lab::Scenario;
 use peerglass_lab::internal::has_diverged;
-use peerglass_lab::laws::Laws;
+use peerglass_lab::invariants::Invariants;
 use peerglass_lab::runner::AnyProtocol;
 use peerglass_lab::search::{Found, Happens, Options};
 use peerglass_lab::subject::row;
@@ -109,7 +109,7 @@ fn a_search_by_history_finds_as_short_a_counterexample_as_one_by_value() {
 fn an_event_is_reached_although_its_handler_emits_another_after_it() {
     let program = Program::new(0);
     let options = Options {
-        laws: Laws::all(),
+        laws: Invariants::all(),
         reach: Some("command".to_owned()),
         limits: limits(program),
     };
@@ -273,7 +273,7 @@ fn find_and_replay(
 ) -> Found {
     let scenario = scenario(protocols, program, digest(forbidden));
     let options = Options {
-        laws: Laws::all(),
+        laws: Invariants::all(),
         reach: None,
         limits,
     };
@@ -281,7 +281,7 @@ fn find_and_replay(
     let found = searched.expect("the protocol can be searched").found;
     let found = found.unwrap_or_else(|| panic!("{program:?}: no counterexample for {forbidden:?}"));
     let file = scenario.in_order(&found).to_toml().expect("it has a text");
-    let replay = parse(protocols, &file).start(0, Box::new(Off), Some(&Laws::all()));
+    let replay = parse(protocols, &file).start(0, Box::new(Off), Some(&Invariants::all()));
     let mut replay = replay.unwrap_or_else(|why| panic!("{program:?}: {why}\n{found}"));
     let violation = replay.run(1, &mut |_| true);
     let replayed = violation.map(|violation| violation.found);

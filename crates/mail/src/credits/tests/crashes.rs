@@ -14,7 +14,7 @@ fn persist<R>(host: &mut Machine, clock: Time, step: impl Fn(&mut Machine) -> Op
 }
 
 /// Returns the number of frames that were forwarded.
-fn run(host: &mut Machine, peer: Public, tickets: &[AccessTicket], clock: Time) -> u64 {
+fn run(host: &mut Machine, peer: PublicKey, tickets: &[AccessTicket], clock: Time) -> u64 {
     let mut forwarded = 0;
     for _ in 0..2 {
         for (attempt, ticket) in (1..).zip(tickets) {

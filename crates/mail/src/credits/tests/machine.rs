@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
-use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Saved, Time};
+use peerglass_core::{Cx, Effect, Outcome, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 
 use crate::endpoint::{Command, Endpoint, Event, Reply, Request, Timer};
-use crate::{Config, Mail, Public};
+use crate::{Config, Mail, PublicKey};
 
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 3600);
 
@@ -54,11 +54,11 @@ impl Machine {
         (one, other)
     }
 
-    pub(crate) fn key(&self) -> Public {
+    pub(crate) fn key(&self) -> PublicKey {
         self.endpoint.mail.identity.key()
     }
 
-    pub(crate) fn add(&mut self, other: &Self) -> Public {
+    pub(crate) fn add(&mut self, other: &Self) -> PublicKey {
         let card = other.endpoint.mail.card().clone();
         let is_friend = false;
         self.command(crate::Command::Add { card, is_friend }.into());
@@ -71,7 +71,7 @@ impl Machine {
         handler: impl FnOnce(&mut Endpoint, &mut Cx<'_, Endpoint>) -> R,
     ) -> Option<R> {
         let mut outcome = Outcome::default();
-        let peers = Acquaintances::derived(0);
+        let peers = PeerKeys::derived(0);
         let config = &self.config;
         let rng = &mut self.rng;
         let mut cx = Cx::new(self.now, Peer(0), config, peers, rng, &mut outcome);

@@ -11,11 +11,16 @@ impl Machine {
     }
 
     /// Receives a request to redeem a ticket.
-    pub(super) fn receive(&mut self, from: Public, id: u64, ticket: &AccessTicket) -> Option<()> {
+    pub(super) fn receive(
+        &mut self,
+        from: PublicKey,
+        id: u64,
+        ticket: &AccessTicket,
+    ) -> Option<()> {
         self.control(from, &Redemption::Request(id, ticket.raw.clone()))
     }
 
-    fn control(&mut self, from: Public, item: &Redemption) -> Option<()> {
+    fn control(&mut self, from: PublicKey, item: &Redemption) -> Option<()> {
         let control = Control {
             from,
             path: None,

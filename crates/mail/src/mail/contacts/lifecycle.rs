@@ -9,7 +9,7 @@ use crate::card::Card;
 use crate::config::Strangers;
 use crate::envelope::Kind;
 use crate::interface::{Contact, Event, State};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::member::Sighting;
 use crate::outbox::Outbox;
@@ -165,7 +165,7 @@ impl Mail {
     }
 
     /// Removes a contact, and cancels its queued messages.
-    pub(crate) fn remove_contact(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn remove_contact(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let Some(contact) = self.contacts.known.remove(&peer) else {
             return;
         };
@@ -190,7 +190,7 @@ impl Mail {
     /// Replaces a contact with the owner of `card`, and readdresses this peer's queued messages.
     pub(in crate::mail) fn replace_contact(
         &mut self,
-        old: Public,
+        old: PublicKey,
         card: Card,
         cx: &mut Cx<'_, Self>,
     ) {

@@ -7,7 +7,7 @@ use peerglass_core::{Cx, Time};
 use super::{ContactState, Contacts};
 use crate::card::Card;
 use crate::config::Config;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::member::{LastSeen, Sighting};
 use crate::paths::Path;
@@ -25,7 +25,7 @@ impl ContactState {
 
 impl Mail {
     /// Notes a sign of life from a contact, direct or reported by a gateway.
-    pub(in crate::mail) fn note_sighting(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(in crate::mail) fn note_sighting(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let was_current = self.contacts.is_current(peer);
         self.set_sighting(peer, Sighting::default(), cx);
         if !was_current && self.contacts.has(peer) {
@@ -99,7 +99,8 @@ impl Mail {
             self.note_overflow("visitor", cx);
             return false;
         } else {
-            // A member that has slept for long must not revive those that the others have forgotten.
+            // A member that has slept for long must not revive those that the others have
+            // forgotten.
             sighting.absence = sighting.absence.max(self.contacts.uptime.min(sighting.age));
         }
         self.add_contact_via(Some(path), card, None, cx);
@@ -107,7 +108,7 @@ impl Mail {
         true
     }
 
-    pub(super) fn set_sighting(&mut self, peer: Public, new: Sighting, cx: &mut Cx<'_, Self>) {
+    pub(super) fn set_sighting(&mut self, peer: PublicKey, new: Sighting, cx: &mut Cx<'_, Self>) {
         let (date, is_member) = (self.date(cx), self.is_in_group());
         let Some(contact) = self.contacts.known.get_mut(&peer) else {
             return;

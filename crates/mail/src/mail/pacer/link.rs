@@ -204,17 +204,23 @@ mod tests {
     use super::*;
     use crate::frame::Frame;
     use crate::headers::Priority;
-    use crate::keys::Public;
+    use crate::keys::PublicKey;
     use crate::paths::Path;
 
     const NORMAL: Class = Class::Data(Priority::Normal);
 
     fn push(link: &mut Link, sender: Sender, peer: u32) {
-        let carrier = 0;
+        let transport = 0;
         let peer = Peer(peer);
         let parcel = 0;
         let units = vec![0; 990];
-        let mut queued = Queued::new(Path { carrier, peer }, Frame::Got { parcel, units });
+        let mut queued = Queued::new(
+            Path {
+                carrier: transport,
+                peer,
+            },
+            Frame::Got { parcel, units },
+        );
         queued.sender = sender;
         link.queue.push(NORMAL, Subqueue::Short, queued);
     }
@@ -237,7 +243,7 @@ mod tests {
     fn a_flood_to_many_addresses_leaves_room_for_other_senders_and_for_this_peer() {
         let mut link = Link::default();
         link.set_rate(Some(2_000));
-        let sender = |number| Some(Public::from_bytes([number; 32]));
+        let sender = |number| Some(PublicKey::from_bytes([number; 32]));
         let flood = |link: &mut Link, sender| {
             for peer in 0..100 {
                 while link.has_room(sender, NORMAL, Peer(peer), false) {

@@ -12,7 +12,7 @@ use peerglass_core::Peer;
 use crate::envelope::Id;
 use crate::frame::Frame;
 use crate::headers::Priority;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::paths::Path;
 
 /// The bytes that a flow of weight 1 may send in each turn.
@@ -20,10 +20,10 @@ const QUANTUM: i64 = 128;
 
 /// The peer for which a gateway forwards a frame, or the destination of transient publications
 /// that begin their route here. `None`: any other frame of this peer.
-pub(crate) type Sender = Option<Public>;
+pub(crate) type Sender = Option<PublicKey>;
 
 /// The receiver and the envelope number of a batch, and the number of its publications.
-pub(super) type Contents = (Public, u64, usize);
+pub(super) type Contents = (PublicKey, u64, usize);
 
 /// A frame that waits.
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ pub(super) struct Queued {
     /// The encoded length in bytes.
     pub(super) size: usize,
     /// The receiver, id and envelope number of its flight. `None`: it is sent only once.
-    pub(super) flight: Option<(Public, Id, u64)>,
+    pub(super) flight: Option<(PublicKey, Id, u64)>,
     pub(super) sender: Sender,
     /// The transient publications that its round completes.
     pub(super) contents: Option<Contents>,
@@ -302,7 +302,7 @@ mod tests {
     use super::*;
 
     fn queued(peer: u32, size: usize) -> Queued {
-        let carrier = 0;
+        let transport = 0;
         let peer = Peer(peer);
         let frame = Frame::Got {
             parcel: 0,
@@ -310,7 +310,13 @@ mod tests {
         };
         Queued {
             size,
-            ..Queued::new(Path { carrier, peer }, frame)
+            ..Queued::new(
+                Path {
+                    carrier: transport,
+                    peer,
+                },
+                frame,
+            )
         }
     }
 
@@ -358,11 +364,11 @@ mod tests {
             for (size, (class, peer, subqueue, fate)) in (1..).zip(frames) {
                 let class = Priority::ALL.get(class).map_or(Class::Ack, |it| Class::Data(*it));
                 let mut frame = queued(peer, size);
-                frame.sender = (size % 3 > 0).then(|| Public::from_bytes([size as u8 % 3; 32]));
+                frame.sender = (size % 3 > 0).then(|| PublicKey::from_bytes([size as u8 % 3; 32]));
                 if class == Class::Ack {
                     acks.push(size);
                 } else if fate > 0 {
-                    frame.flight = Some((Public::from_bytes([0; 32]), Id([0; 16]), fate.into()));
+                    frame.flight = Some((PublicKey::from_bytes([0; 32]), Id([0; 16]), fate.into()));
                 }
                 expected.extend((class == Class::Ack || fate < 2).then_some(size));
                 queue.push(class, [Subqueue::Repeated, Subqueue::Short, Subqueue::Large][subqueue], frame);

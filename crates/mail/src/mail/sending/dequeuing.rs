@@ -10,7 +10,7 @@ use peerglass_core::Cx;
 use crate::envelope::Id;
 use crate::flight::{Content, Flight, MIN_COST};
 use crate::headers::{Lane, Priority};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::mail::contacts::Liveness;
 use crate::outbox::QueueKey;
@@ -25,7 +25,7 @@ impl Mail {
     /// Returns the next message of a priority, if it may be sent.
     pub(in crate::mail) fn next_due(
         &self,
-        peer: Public,
+        peer: PublicKey,
         priority: Priority,
         cx: &Cx<'_, Self>,
     ) -> Option<QueueKey> {
@@ -36,7 +36,7 @@ impl Mail {
 
     /// Returns the oldest suspended flight of the most urgent lane that can proceed. A flight that
     /// needs a private path waits for one without blocking others.
-    pub(super) fn next_suspended(&self, peer: Public, cx: &Cx<'_, Self>) -> Option<Id> {
+    pub(super) fn next_suspended(&self, peer: PublicKey, cx: &Cx<'_, Self>) -> Option<Id> {
         let contact = self.contacts.get(peer).filter(|it| !it.is_silent())?;
         let suspended = contact.flights.iter().filter(|(_, it)| it.is_suspended());
         let can_go =
@@ -56,7 +56,7 @@ impl Mail {
     /// of the lane's latest message.
     pub(super) fn admits(
         &self,
-        peer: Public,
+        peer: PublicKey,
         lane: Lane,
         path: Option<Path>,
         cx: &Cx<'_, Self>,
@@ -94,7 +94,7 @@ mod tests {
     use peerglass_core::Peer;
 
     use super::*;
-    use crate::config::{Carrier, Tier};
+    use crate::config::{Tier, TransportInfo};
     use crate::credits::tests::machine::Machine;
     use crate::flight::INITIAL_UNITS;
     use crate::frame::UNIT;
@@ -107,13 +107,18 @@ mod tests {
     fn in_flight(kinds: &[(Priority, bool)]) -> [usize; 3] {
         let (mut host, other) = Machine::pair();
         host.config.carriers.truncate(1);
-        host.config.carriers.push(Carrier {
+        host.config.carriers.push(TransportInfo {
             is_private: true,
-            ..Carrier::new("tor", Tier::Relayed)
+            ..TransportInfo::new("tor", Tier::Relayed)
         });
         let to = other.key();
         let peer = Peer(1);
-        for path in [1, 0].map(|carrier| Some(Path { carrier, peer })) {
+        for path in [1, 0].map(|transport| {
+            Some(Path {
+                carrier: transport,
+                peer,
+            })
+        }) {
             host.call(|it, cx| it.with_mail(cx, |mail, cx| mail.mark_alive(to, path, true, cx)));
         }
         for (priority, is_private) in kinds.iter().flat_map(|it| [*it; 80]) {

@@ -9,7 +9,7 @@ use super::operation;
 use crate::envelope::Id;
 use crate::flight::{Content, Flight};
 use crate::interface::Timer;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::mail::contacts::Liveness;
 use crate::mail::presence::MIN_SEARCH_INTERVAL;
@@ -22,7 +22,7 @@ const MAX_SEARCH_BACKOFF: Duration = Duration::from_secs(60);
 
 impl Mail {
     /// Handles a contact's timer.
-    pub(in crate::mail) fn on_contact_timer(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(in crate::mail) fn on_contact_timer(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
@@ -48,7 +48,7 @@ impl Mail {
     /// If not, suspends it until the window admits it. A late acknowledgement still counts.
     fn may_retransmit(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         id: Id,
         path: Option<Path>,
         cx: &Cx<'_, Self>,
@@ -64,7 +64,7 @@ impl Mail {
     }
 
     /// Probes the envelopes that have partly arrived, and whose last round has had no answer.
-    fn probe_flights(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    fn probe_flights(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
@@ -84,7 +84,7 @@ impl Mail {
     }
 
     /// Sends a copy on a second path for each flight that is slow on its first.
-    fn hedge(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    fn hedge(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let now = cx.now();
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
@@ -121,7 +121,7 @@ impl Mail {
 
     /// Suspends the flights that have timed out, and returns them, oldest first. Each path counts
     /// one failure for all of them.
-    fn lost_flights(&mut self, peer: Public, now: Time) -> Vec<Id> {
+    fn lost_flights(&mut self, peer: PublicKey, now: Time) -> Vec<Id> {
         let Some(contact) = self.contacts.get_mut(peer) else {
             return Vec::new();
         };
@@ -144,7 +144,7 @@ impl Mail {
     }
 
     /// Retransmits a flight. If there is no path, suspends it and returns false.
-    pub(super) fn retransmit(&mut self, peer: Public, id: Id, cx: &mut Cx<'_, Self>) -> bool {
+    pub(super) fn retransmit(&mut self, peer: PublicKey, id: Id, cx: &mut Cx<'_, Self>) -> bool {
         let contact = self.contacts.get(peer);
         let flight = contact.and_then(|contact| contact.flights.get(&id));
         let Some((content, bytes, is_private)) =
@@ -186,7 +186,7 @@ impl Mail {
     }
 
     /// Marks a contact as silent if it has not answered for too long, and returns whether it did.
-    fn mark_if_silent(&mut self, peer: Public, cx: &mut Cx<'_, Self>) -> bool {
+    fn mark_if_silent(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) -> bool {
         let now = cx.now();
         let config = cx.config();
         let Some(contact) = self.contacts.get_mut(peer) else {
@@ -251,7 +251,7 @@ impl Mail {
     }
 
     /// Sets a contact's timer to its next deadline.
-    pub(in crate::mail) fn set_alarm(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(in crate::mail) fn set_alarm(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
         };

@@ -32,7 +32,7 @@ use crate::envelope::{Channel, Id, Item};
 use crate::flight::{Content, Flight, GOT_REQUESTS, Limits, has_unit};
 use crate::frame::UNIT;
 use crate::headers::Priority;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::Mail;
 use crate::mail::contacts::ContactState;
 use crate::mail::pacer::TrafficClass;
@@ -59,7 +59,7 @@ impl Mail {
     /// as versions after 0.1.3 do.
     pub(crate) fn send_batch(
         &mut self,
-        to: Public,
+        to: PublicKey,
         (body, publications): (Bytes, usize),
         is_private: bool,
         is_answered: bool,
@@ -82,13 +82,18 @@ impl Mail {
         true
     }
 
-    fn queue_mut(&mut self, peer: Public, number: usize) -> Option<&mut BatchQueue> {
+    fn queue_mut(&mut self, peer: PublicKey, number: usize) -> Option<&mut BatchQueue> {
         Some(&mut self.contacts.get_mut(peer)?.queues[number])
     }
 
     /// Makes the first batch of a queue its head, and returns its path. Batches without a path are
     /// dropped, and their streams count them as lost.
-    fn choose_head(&mut self, peer: Public, number: usize, cx: &mut Cx<'_, Self>) -> Option<Path> {
+    fn choose_head(
+        &mut self,
+        peer: PublicKey,
+        number: usize,
+        cx: &mut Cx<'_, Self>,
+    ) -> Option<Path> {
         loop {
             let queue = self.queue_mut(peer, number)?;
             let channel = Channel::Transient;
@@ -127,7 +132,7 @@ impl Mail {
     /// Returns the state of a contact's queue, and of the path that it uses.
     pub(crate) fn send_path(
         &self,
-        to: Public,
+        to: PublicKey,
         is_private: bool,
         now: Time,
         config: &Config,
@@ -155,7 +160,7 @@ impl Mail {
 
     /// Lets a queue send its next round without waiting for a timeout, because its contact may be
     /// back.
-    pub(crate) fn retry_batches(&mut self, to: Public, is_private: bool, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn retry_batches(&mut self, to: PublicKey, is_private: bool, cx: &mut Cx<'_, Self>) {
         if let Some(contact) = self.contacts.get_mut(to)
             && let Some(path) = contact.queues[usize::from(is_private)].path
             && let Some(window) = contact.windows.get_mut(&path)
@@ -165,7 +170,7 @@ impl Mail {
         }
     }
 
-    pub(crate) fn has_queued_batches(&self, to: Public, is_private: bool) -> bool {
+    pub(crate) fn has_queued_batches(&self, to: PublicKey, is_private: bool) -> bool {
         let contact = self.contacts.get(to);
         contact.is_some_and(|it| !it.queues[usize::from(is_private)].batches.is_empty())
     }
@@ -179,7 +184,7 @@ impl Mail {
 
     /// Returns the number of a contact's transient publications that are still in a queue or in the
     /// pacer.
-    pub(crate) fn unsent_publications(&self, to: Public, now: Time) -> usize {
+    pub(crate) fn unsent_publications(&self, to: PublicKey, now: Time) -> usize {
         self.contacts.get(to).map_or(0, |contact| {
             let batches = contact.queues.iter().flat_map(|queue| &queue.batches);
             let queued = batches.map(|batch| batch.publications);
@@ -194,7 +199,7 @@ impl Mail {
 
     /// Sends rounds on the paths in use, and then on any paths to which batch queues switch. Sets
     /// the contact's alarm.
-    pub(super) fn send_rounds(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn send_rounds(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let Some(contact) = self.contacts.get(peer) else {
             return;
         };
@@ -209,7 +214,7 @@ impl Mail {
 
     /// Moves a queue to the path of its head, and returns that path, unless it could overtake a
     /// batch.
-    fn switch_path(&mut self, peer: Public, number: usize, cx: &Cx<'_, Self>) -> Option<Path> {
+    fn switch_path(&mut self, peer: PublicKey, number: usize, cx: &Cx<'_, Self>) -> Option<Path> {
         let now = cx.now();
         let contact = self.contacts.get_mut(peer)?;
         let queue = &mut contact.queues[number];
@@ -245,7 +250,7 @@ impl Mail {
     }
 
     /// Sends rounds by a path while its window has room.
-    fn fill_window(&mut self, peer: Public, path: Path, cx: &mut Cx<'_, Self>) {
+    fn fill_window(&mut self, peer: PublicKey, path: Path, cx: &mut Cx<'_, Self>) {
         while self.send_next_round(peer, path, cx) {}
         let limits = self.pacer.limits(path, cx.config());
         if let Some(contact) = self.contacts.get_mut(peer)
@@ -274,7 +279,7 @@ impl Mail {
     /// Sends the next scheduled round on a path, and returns whether there is one.
     pub(super) fn send_next_round(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         path: Path,
         cx: &mut Cx<'_, Self>,
     ) -> bool {
@@ -290,7 +295,7 @@ impl Mail {
     /// Returns whether a path's window is open for a new message, before any round that waits.
     pub(super) fn may_send_first(
         &self,
-        peer: Public,
+        peer: PublicKey,
         priority: Priority,
         path: Path,
         cx: &Cx<'_, Self>,
@@ -308,7 +313,7 @@ impl Mail {
 
     fn next_source(
         &self,
-        peer: Public,
+        peer: PublicKey,
         path: Path,
         limits: Limits,
         now: Time,
@@ -337,7 +342,7 @@ impl Mail {
     /// Sends the next round of a flight. `is_probe`: earlier rounds have had no answer.
     pub(super) fn send_round(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         id: Id,
         path: Path,
         is_probe: bool,
@@ -382,7 +387,7 @@ impl Mail {
     /// Sends the next round of a queue that is ready.
     fn send_batch_round(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         number: usize,
         limits: Limits,
         cx: &mut Cx<'_, Self>,
@@ -485,7 +490,7 @@ impl Mail {
 
     /// Handles batches that have timed out: continues them, on a better path if there is one, or
     /// drops them. Their streams count the losses.
-    pub(super) fn time_out_batches(&mut self, peer: Public, cx: &mut Cx<'_, Self>) {
+    pub(super) fn time_out_batches(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         let Some(contact) = self.contacts.get_mut(peer) else {
             return;
         };

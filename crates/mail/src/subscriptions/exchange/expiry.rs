@@ -6,14 +6,14 @@
 
 use peerglass_core::Cx;
 
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::subscriptions::drops::DropReason;
 use crate::subscriptions::wire::Session;
 use crate::subscriptions::{Host, Layer};
 
 impl<P: Host> Layer<'_, P> {
     /// Brings a member's session into line with its list and its state.
-    pub(super) fn maintain_session(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn maintain_session(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         if !self.mail.is_in_group() {
             return;
         }
@@ -44,7 +44,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Notes the session that a member has with this peer, and warns if an earlier one has ended.
-    pub(super) fn learn_session(&mut self, peer: Public, session: Session, cx: &mut Cx<'_, P>) {
+    pub(super) fn learn_session(&mut self, peer: PublicKey, session: Session, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.entry(peer);
         if exchange.remote_session >= Some(session.began) {
             return;

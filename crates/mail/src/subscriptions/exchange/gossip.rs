@@ -12,7 +12,7 @@ use peerglass_core::{Cx, Time};
 
 use crate::card::Card;
 use crate::envelope::Channel;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::mail::control::Control;
 use crate::paths::Path;
 use crate::subscriptions::drops::DropReason;
@@ -21,7 +21,8 @@ use crate::subscriptions::records::{self, Page, Record, prefix};
 use crate::subscriptions::wire::{self, Interest, MAX_LIST, Notice, Version};
 use crate::subscriptions::{Host, Layer, Timer};
 
-/// The size at which a page is full. It is halved for each retry, since one lost frame loses a page.
+/// The size at which a page is full. It is halved for each retry, since one lost frame loses a
+/// page.
 const PAGE_BYTES: usize = 4 << 10;
 /// The number of requests for a page.
 const TRIES: u32 = 4;
@@ -52,7 +53,12 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Exchanges notices with a member if this peer's digest has changed since their last ones.
-    pub(super) fn compare_digests(&mut self, peer: Public, is_private: bool, cx: &mut Cx<'_, P>) {
+    pub(super) fn compare_digests(
+        &mut self,
+        peer: PublicKey,
+        is_private: bool,
+        cx: &mut Cx<'_, P>,
+    ) {
         let digests = self.state.exchanges.get(peer).and_then(|it| it.digests);
         if digests.is_some_and(|it| ![it.remote, it.own].contains(&self.digest())) {
             self.send_list(peer, true, is_private, cx);
@@ -62,7 +68,7 @@ impl<P: Host> Layer<'_, P> {
     /// Asks a member for its records if its digest is new, or if `is_forced`.
     pub(super) fn pull_from(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         is_private: bool,
         is_forced: bool,
         cx: &mut Cx<'_, P>,
@@ -135,7 +141,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns a member that may know subscribers whose records this peer still lacks.
-    pub(in crate::subscriptions) fn better_informed_member(&self) -> Option<Public> {
+    pub(in crate::subscriptions) fn better_informed_member(&self) -> Option<PublicKey> {
         let pulls = &self.state.pulls;
         let failed = pulls.failed.filter(|it| {
             self.mail.contacts.is_current(it.peer) && pulls.is_new(*it, self.digest())
@@ -267,7 +273,7 @@ impl<P: Host> Layer<'_, P> {
     /// Returns the records that tell `asker` something new.
     fn reply_to(
         &mut self,
-        asker: Public,
+        asker: PublicKey,
         is_private: bool,
         request: &Page,
         cx: &mut Cx<'_, P>,
@@ -309,7 +315,7 @@ impl<P: Host> Layer<'_, P> {
         &mut self,
         mut page: Page,
         cx: &mut Cx<'_, P>,
-        select: impl Fn(&Self, Public, Record) -> Option<Record>,
+        select: impl Fn(&Self, PublicKey, Record) -> Option<Record>,
     ) -> Page {
         let date = self.with_mail(cx, |mail, cx| mail.date(cx));
         let range = page.range.clone();
@@ -335,7 +341,13 @@ impl<P: Host> Layer<'_, P> {
         page
     }
 
-    fn send_page(&mut self, to: Public, page: &Page, is_private: bool, cx: &mut Cx<'_, P>) -> bool {
+    fn send_page(
+        &mut self,
+        to: PublicKey,
+        page: &Page,
+        is_private: bool,
+        cx: &mut Cx<'_, P>,
+    ) -> bool {
         let body = page.encode().into();
         self.with_mail(cx, |mail, cx| {
             mail.send_control(to, Channel::Members, body, is_private, cx)
@@ -379,7 +391,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Adds the durable subscriptions of a member of version 0.1.4. Without its signature, a list
     /// can neither end a subscription nor outrank the owner's.
-    fn learn_unsigned(&mut self, peer: Public, notice: Notice, cx: &mut Cx<'_, P>) {
+    fn learn_unsigned(&mut self, peer: PublicKey, notice: Notice, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.entry(peer);
         if exchange.signature.is_some() || notice.version <= exchange.version {
             return;
@@ -393,8 +405,9 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    /// Replaces a member's durable subscriptions by later ones. Only their owner says which are open.
-    fn learn_durable_part(&mut self, peer: Public, notice: Notice, cx: &mut Cx<'_, P>) {
+    /// Replaces a member's durable subscriptions by later ones. Only their owner says which are
+    /// open.
+    fn learn_durable_part(&mut self, peer: PublicKey, notice: Notice, cx: &mut Cx<'_, P>) {
         let exchange = self.state.exchanges.entry(peer);
         let Some(mut list) = notice.list.filter(|_| notice.version > exchange.version) else {
             return;
@@ -410,7 +423,7 @@ impl<P: Host> Layer<'_, P> {
     /// Saves a list that stands until its owner is next heard.
     fn replace_list(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         mut list: Vec<Interest>,
         version: Version,
         cx: &mut Cx<'_, P>,

@@ -4,12 +4,12 @@ use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 use peerglass_core::{Cx, Time};
 
 use super::{Exchange, ROW};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::subscriptions::Host;
 use crate::subscriptions::wire::Notice;
 
 impl Exchange {
-    pub(super) fn save<P: Host>(&self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(super) fn save<P: Host>(&self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         let notice = Notice {
             version: self.version,
             list: Some(self.list.clone()),
@@ -35,14 +35,21 @@ impl Exchange {
         cx.save((ROW, self.row), out);
     }
 
-    pub(super) fn restore(row: u64, bytes: &[u8]) -> Option<(Public, Self)> {
+    pub(super) fn restore(row: u64, bytes: &[u8]) -> Option<(PublicKey, Self)> {
         let mut peer = None;
         let mut exchange = Self::default();
         let mut fields = FieldReader::new(bytes);
         let mut is_partial = None;
         while let Some((field, value)) = fields.next().ok()? {
             match field {
-                1 => peer = value.bytes().ok()?.try_into().ok().map(Public::from_bytes),
+                1 => {
+                    peer = value
+                        .bytes()
+                        .ok()?
+                        .try_into()
+                        .ok()
+                        .map(PublicKey::from_bytes)
+                }
                 2 => {
                     let notice = Notice::decode(value.bytes().ok()?).ok()?;
                     (exchange.version, exchange.list) = (notice.version, notice.list?);

@@ -14,7 +14,7 @@ use super::queue::Class;
 use super::workers::ActiveLease;
 use crate::headers::Headers;
 use crate::interface::Draft;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::subscriptions::index::{Index, Pool};
 use crate::subscriptions::wire::{Interest, Member, of_peer};
 use crate::subscriptions::{Host, Layer, Timer};
@@ -161,7 +161,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Returns whether a subscription takes jobs, is reachable, and has not gone silent.
-    pub(super) fn is_working(&self, peer: Public, interest: &Interest, cx: &Cx<'_, P>) -> bool {
+    pub(super) fn is_working(&self, peer: PublicKey, interest: &Interest, cx: &Cx<'_, P>) -> bool {
         let worker = self.state.jobs.workers.get((peer, interest.id));
         interest.prefetch > 0
             && self.is_present(peer, interest, false, cx)
@@ -240,7 +240,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Offers jobs to the absent workers of a contact again, after receiving from it.
-    pub(in crate::subscriptions) fn recheck_workers_of(&mut self, peer: Public) {
+    pub(in crate::subscriptions) fn recheck_workers_of(&mut self, peer: PublicKey) {
         let theirs = self.state.jobs.workers.absent.range(of_peer(peer));
         for member in Vec::from_iter(theirs.copied()) {
             self.update_free_list(member);

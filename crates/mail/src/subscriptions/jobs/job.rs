@@ -8,7 +8,7 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 
 use crate::envelope::Id;
 use crate::headers::Headers;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::subscriptions::wire::{Member, text};
 
 /// A job becomes a dead letter when workers have lost it this often after reading it.
@@ -121,7 +121,7 @@ impl Attempts {
             match field {
                 8 => attempts.deliveries = value.varint()?.try_into().unwrap_or(u32::MAX),
                 9 => attempts.failures = value.varint()?.try_into().unwrap_or(u32::MAX),
-                10 => peer = value.bytes()?.try_into().ok().map(Public::from_bytes),
+                10 => peer = value.bytes()?.try_into().ok().map(PublicKey::from_bytes),
                 11 => subscription = value.varint()?,
                 12 => id = Some(Id::read(value.bytes()?)?),
                 13 => attempts.rejections = value.varint()?.try_into().unwrap_or(u32::MAX),
@@ -156,7 +156,7 @@ mod tests {
         };
         assert_eq!(Job::decode(&job.encode(b"rolls")), Ok((job, &b"rolls"[..])));
         let lease = Some(Lease {
-            member: (Public::from_bytes([1; 32]), 2),
+            member: (PublicKey::from_bytes([1; 32]), 2),
             id: Id([3; 16]),
         });
         let attempts = Attempts {

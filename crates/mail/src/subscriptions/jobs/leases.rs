@@ -18,7 +18,7 @@ use super::workers::{ActiveLease, Revoked};
 use crate::envelope::{Id, Refusal};
 use crate::headers::Headers;
 use crate::interface::{Command, State};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::subscriptions::report::{MAX_PREFETCH, Outcome};
 use crate::subscriptions::wire::Member;
 use crate::subscriptions::{Host, Layer};
@@ -85,7 +85,7 @@ impl<P: Host> Layer<'_, P> {
         }
     }
 
-    fn cancel_copy(&mut self, to: Public, id: Id, cx: &mut Cx<'_, P>) {
+    fn cancel_copy(&mut self, to: PublicKey, id: Id, cx: &mut Cx<'_, P>) {
         let cancel = Command::Cancel { to, id };
         self.with_mail(cx, |mail, cx| mail.execute(cancel, Headers::default(), cx));
     }

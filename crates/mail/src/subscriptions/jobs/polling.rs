@@ -12,7 +12,7 @@ use peerglass_core::{Cx, Time};
 
 use super::Jobs;
 use super::workers::Silence;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::subscriptions::exchange::Exchange;
 use crate::subscriptions::report::{MAX_PREFETCH, Outcome, Report};
 use crate::subscriptions::wire::Member;
@@ -42,7 +42,7 @@ impl Jobs {
 impl<P: Host> Layer<'_, P> {
     pub(in crate::subscriptions) fn on_job_report(
         &mut self,
-        peer: Public,
+        peer: PublicKey,
         report: &Report,
         cx: &mut Cx<'_, P>,
     ) {
@@ -67,7 +67,7 @@ impl<P: Host> Layer<'_, P> {
 
     /// Notes that this peer's own network works, if the contact that has just responded has a
     /// worker.
-    fn note_witness(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    fn note_witness(&mut self, peer: PublicKey, cx: &mut Cx<'_, P>) {
         if !self
             .state
             .exchanges
@@ -103,7 +103,11 @@ impl<P: Host> Layer<'_, P> {
 
     /// Polls a contact's workers at once, because it may have reconnected or changed its
     /// subscriptions.
-    pub(in crate::subscriptions) fn poll_workers_now(&mut self, peer: Public, cx: &mut Cx<'_, P>) {
+    pub(in crate::subscriptions) fn poll_workers_now(
+        &mut self,
+        peer: PublicKey,
+        cx: &mut Cx<'_, P>,
+    ) {
         self.note_witness(peer, cx);
         let theirs = self.state.jobs.workers.active_of(peer).map(|it| it.0);
         for member in Vec::from_iter(theirs) {
@@ -216,7 +220,7 @@ impl<P: Host> Layer<'_, P> {
     }
 
     /// Polls a few workers on other peers than `suspect`. Skips those with an unanswered poll.
-    fn poll_witnesses(&mut self, suspect: Public, is_private: bool, cx: &mut Cx<'_, P>) {
+    fn poll_witnesses(&mut self, suspect: PublicKey, is_private: bool, cx: &mut Cx<'_, P>) {
         let me = self.mail.identity.key();
         let jobs = &self.state.jobs;
         if cx.now() < jobs.next_witnesses {

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::Time;
 
 use crate::envelope::Id;
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::subscriptions::wire::{Member, of_peer};
 
 /// The sort key of a free worker: its number of leases, then when round robin last chose it. The
@@ -132,7 +132,7 @@ impl Workers {
         self.active.keys().copied().collect()
     }
 
-    pub(super) fn active_of(&self, peer: Public) -> impl Iterator<Item = (Member, &Worker)> {
+    pub(super) fn active_of(&self, peer: PublicKey) -> impl Iterator<Item = (Member, &Worker)> {
         (self.active.range(of_peer(peer))).map(|(member, worker)| (*member, worker))
     }
 

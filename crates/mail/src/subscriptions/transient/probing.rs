@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{Cx, Time};
 
 use super::{GRACE, Outgoing, Trigger};
-use crate::keys::Public;
+use crate::keys::PublicKey;
 use crate::send_window::SendPathState;
 use crate::subscriptions::batch::Batch;
 use crate::subscriptions::drops::DropReason;
@@ -58,7 +58,7 @@ impl<P: Host> Layer<'_, P> {
     /// earlier batches are still being delivered.
     pub(super) fn is_stalled(
         &self,
-        peer: Public,
+        peer: PublicKey,
         stream: &SendStream,
         send_path: SendPathState,
         cx: &Cx<'_, P>,
@@ -117,7 +117,7 @@ impl<P: Host> Layer<'_, P> {
         &mut self,
         trigger: Trigger,
         cx: &mut Cx<'_, P>,
-    ) -> Vec<Public> {
+    ) -> Vec<PublicKey> {
         let mut awaited = Vec::new();
         let condition = match trigger {
             Trigger::Finish => WaitCondition::Drain,
@@ -151,7 +151,7 @@ impl<P: Host> Layer<'_, P> {
     /// Ends all streams. Counts sent but unacknowledged publications as unconfirmed, and returns
     /// the number of unsent ones.
     pub(in crate::subscriptions) fn end_streams(&mut self, cx: &mut Cx<'_, P>) -> usize {
-        let mut unacked = BTreeMap::<Public, usize>::new();
+        let mut unacked = BTreeMap::<PublicKey, usize>::new();
         for ((peer, _), stream) in core::mem::take(&mut self.state.outgoing.streams) {
             *unacked.entry(peer).or_default() += stream.unacked();
         }

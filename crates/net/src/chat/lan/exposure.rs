@@ -15,8 +15,8 @@ use peerglass_mail::{Card, Hint};
 
 use super::{Lan, NetError, Options};
 use crate::Settings;
-use crate::carriers::covert::Covert;
 use crate::connect::Mode;
+use crate::transports::covert::Covert;
 
 const NOT_COVERT: &str = "this chat has used covert HTTPS, but now has neither an access line nor \
                           a covert listener";

@@ -4,16 +4,16 @@ use std::io;
 
 use peerglass_chat::Message;
 use peerglass_chat::lines::Oddity;
-use peerglass_mail::{Card, Public};
+use peerglass_mail::{Card, PublicKey};
 
 use super::outside::Input;
 use super::{Lan, NetError, Notice};
-use crate::carrier::{Address, Signal};
 use crate::chat::addresses::ChatAddress;
 use crate::chat::envelope::{self, Pass, TOPIC};
 use crate::chat::invitation::{Friend, Invitation};
 use crate::chat::remote::{self, chat_key, net_key};
 use crate::chat::send_queue::Report;
+use crate::transport::{Address, Signal};
 use crate::{Item, Question, Received};
 
 impl Lan {
@@ -87,7 +87,7 @@ impl Lan {
     }
 
     /// Returns the contents of an envelope, or `None` if it is invalid or its sender was removed.
-    fn decode_envelope(&mut self, from: Public, topic: &str, body: &[u8]) -> Option<Message> {
+    fn decode_envelope(&mut self, from: PublicKey, topic: &str, body: &[u8]) -> Option<Message> {
         let decoded = match topic {
             _ if !self.is_contact(from) => Err("its sender is no contact"),
             TOPIC => envelope::decode(body),
@@ -99,7 +99,7 @@ impl Lan {
         decoded.ok()
     }
 
-    fn is_contact(&self, key: Public) -> bool {
+    fn is_contact(&self, key: PublicKey) -> bool {
         let outside = self.outside.as_ref();
         outside.is_some_and(|outside| outside.remote.is_contact(key))
     }

@@ -15,16 +15,16 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{Lan, NetError, Notice};
-use crate::carrier::Signal;
-use crate::carriers::Libp2pError;
-use crate::carriers::covert::Covert;
-use crate::carriers::libp2p::ports;
 use crate::chat::addresses::ChatAddress;
 use crate::chat::envelope::pass_of;
 use crate::chat::invitation::{Friend, Invitation};
 use crate::chat::legacy::{Legacy, id_of};
 use crate::chat::remote::{self, Remote, chat_key, net_key};
 use crate::connect::Problems;
+use crate::transport::Signal;
+use crate::transports::Libp2pError;
+use crate::transports::covert::Covert;
+use crate::transports::libp2p::ports;
 use crate::{Net, Settings};
 
 /// The timeout for sending the departure announcement to remote friends.

@@ -8,7 +8,7 @@ use peerglass_core::Rng;
 
 use super::probe::{Calls, Probe};
 use super::{Conformance, Rule, Violation};
-use crate::{About, Address, Carrier, Signal};
+use crate::{Address, Signal, Transport, TransportInfo};
 
 const DIALLER: usize = 0;
 const LISTENER: usize = 1;
@@ -38,7 +38,7 @@ struct Side {
 
 pub(super) struct Checks {
     sides: [Side; 2],
-    about: About,
+    about: TransportInfo,
     rate: Option<u64>,
     timeout: Duration,
     address: Option<Address>,
@@ -50,15 +50,15 @@ pub(super) struct Checks {
 impl Checks {
     pub(super) fn new(
         options: Conformance,
-        carriers: [Box<dyn Carrier>; 2],
+        transports: [Box<dyn Transport>; 2],
         calls: &Calls,
     ) -> Result<Self, Violation> {
-        let describe = |side: usize| (carriers[side].about(), carriers[side].rate());
+        let describe = |side: usize| (transports[side].about(), transports[side].rate());
         let [(about, rate), (other, _)] = calls.time("about", || [DIALLER, LISTENER].map(describe));
         check_capabilities(&about, &other, rate)?;
         let default = Duration::from_secs(10).max(about.patience.saturating_mul(2));
-        let sides = carriers.map(|carrier| Side {
-            probe: Probe::new(carrier, calls),
+        let sides = transports.map(|transport| Side {
+            probe: Probe::new(transport, calls),
             hints: Vec::new(),
             places: Vec::new(),
             lost: BTreeSet::new(),
@@ -68,7 +68,7 @@ impl Checks {
         });
         Ok(Self {
             sides,
-            about: About {
+            about: TransportInfo {
                 frame: about.frame.min(other.frame).min(LARGEST),
                 ..about
             },
@@ -289,7 +289,11 @@ impl Checks {
     }
 }
 
-fn check_capabilities(about: &About, other: &About, rate: Option<u64>) -> Result<(), Violation> {
+fn check_capabilities(
+    about: &TransportInfo,
+    other: &TransportInfo,
+    rate: Option<u64>,
+) -> Result<(), Violation> {
     let frame = about.frame.min(other.frame);
     let detail = if about.name.is_empty() || about.name != other.name {
         let names = [&about.name, &other.name];

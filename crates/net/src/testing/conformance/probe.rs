@@ -8,7 +8,7 @@ use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
 use super::{Rule, Violation};
-use crate::{Address, Carrier, Signal};
+use crate::{Address, Signal, Transport};
 
 /// The longest median duration of a call. The median ignores a busy machine's occasional stalls.
 const SLOW: Duration = Duration::from_millis(20);
@@ -91,7 +91,7 @@ impl Wake for ThreadWaker {
 }
 
 pub(super) struct Probe {
-    carrier: Box<dyn Carrier>,
+    transport: Box<dyn Transport>,
     calls: Calls,
     thread_waker: Arc<ThreadWaker>,
     has_room: bool,
@@ -100,13 +100,13 @@ pub(super) struct Probe {
 }
 
 impl Probe {
-    pub(super) fn new(carrier: Box<dyn Carrier>, calls: &Calls) -> Self {
+    pub(super) fn new(transport: Box<dyn Transport>, calls: &Calls) -> Self {
         let thread_waker = ThreadWaker {
             is_woken: AtomicBool::new(true),
             thread: thread::current(),
         };
         Self {
-            carrier,
+            transport,
             calls: calls.clone(),
             thread_waker: Arc::new(thread_waker),
             has_room: false,
@@ -121,7 +121,7 @@ impl Probe {
 
     /// Returns whether the transport accepted the frame.
     pub(super) fn send(&mut self, to: &Address, frame: Vec<u8>) -> bool {
-        let sent = self.calls.time("send", || self.carrier.send(to, frame));
+        let sent = self.calls.time("send", || self.transport.send(to, frame));
         // The driver polls a transport after it has used it.
         self.wake();
         sent.map_err(|why| self.failure = Some(why)).is_ok()
@@ -140,14 +140,14 @@ impl Probe {
             if !self.thread_waker.is_woken.swap(false, Ordering::SeqCst) {
                 return Ok(signals);
             }
-            if let Poll::Ready(signal) = self.calls.time("poll", || self.carrier.poll(cx)) {
+            if let Poll::Ready(signal) = self.calls.time("poll", || self.transport.poll(cx)) {
                 self.note_failure(&signal);
                 signals.push(signal);
                 self.wake();
             }
             let room = self
                 .calls
-                .time("poll_ready", || self.carrier.poll_ready(cx));
+                .time("poll_ready", || self.transport.poll_ready(cx));
             self.has_room = room.is_ready();
         }
         Err(Rule::NonBlocking.broken(
@@ -159,7 +159,7 @@ impl Probe {
         match signal {
             Signal::Down(why) => self.failure = Some(why.clone()),
             Signal::Lost(address) => {
-                let take = || self.carrier.take_failure(address);
+                let take = || self.transport.take_failure(address);
                 let failure = self.calls.time("take_failure", take);
                 let failure = failure.map(|why| why.to_string());
                 self.failure = failure.or_else(|| Some(format!("{address} is lost")));

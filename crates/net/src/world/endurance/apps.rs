@@ -7,7 +7,7 @@ use std::rc::Rc;
 use super::{BUSY, DAY, SECOND, Traffic};
 use crate::services::{Query, ServiceErrorKind};
 use crate::subscriptions::{Subscribe, TopicErrorKind};
-use crate::{AskError, Item, Message, Net, Public, Question, Received, Redelivery, Unanswered};
+use crate::{AskError, Item, Message, Net, PublicKey, Question, Received, Redelivery, Unanswered};
 
 pub(super) type Shared = Rc<RefCell<Seen>>;
 
@@ -90,7 +90,7 @@ fn record_arrival(message: Received, traffic: Traffic, seen: &Shared) -> Option<
 
 pub(super) async fn send_waiting(
     net: Net,
-    to: Public,
+    to: PublicKey,
     message: Message,
     number: usize,
     seen: Shared,
@@ -126,7 +126,7 @@ fn answer(request: Question, seen: &Shared) {
 }
 
 /// Makes a request or a call, and notes its outcome.
-pub(super) async fn ask(net: Net, to: Public, number: usize, seen: Shared) {
+pub(super) async fn ask(net: Net, to: PublicKey, number: usize, seen: Shared) {
     let caller = Rc::new(());
     let pending = Outcome::Pending(Rc::downgrade(&caller));
     seen.borrow_mut().outcomes.insert(number, pending);

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use peerglass_core::Rng;
 
-use crate::{Priority, Trouble};
+use crate::{Priority, TransportFault};
 
 pub(super) const NAMES: [&str; 4] = ["alice", "bob", "carol", "dave"];
 /// The second transport is private.
-pub(super) const CARRIERS: [&str; 2] = ["lan", "relay"];
+pub(super) const TRANSPORTS: [&str; 2] = ["lan", "relay"];
 /// No temporary fault lasts longer, and none delays a frame by more.
 pub(super) const LONGEST_FAULT: Duration = Duration::from_secs(300);
 const DAY: u64 = 24 * 3600;
@@ -40,7 +40,7 @@ pub(super) enum Step {
     Restart(usize),
     /// All peers are down for so long that keys may change or expire.
     AllOff(Duration),
-    Trouble(usize, Trouble, Duration),
+    Trouble(usize, TransportFault, Duration),
     Partition(usize, Duration),
     /// Frames from one peer to another are lost on one transport.
     OneWay(usize, usize, usize, Duration),
@@ -55,8 +55,8 @@ impl Plan {
         let mut missing = Vec::new();
         for (one, other) in Self::pairs().filter(|(one, other)| one < other) {
             friends.extend(rng.chance(0.6).then_some((one, other)));
-            let carriers = [&[][..], &[], &[0], &[1], &[0, 1], &[0, 1]][rng.index(6)];
-            missing.extend(carriers.iter().map(|carrier| (one, other, *carrier)));
+            let transports = [&[][..], &[], &[0], &[1], &[0, 1], &[0, 1]][rng.index(6)];
+            missing.extend(transports.iter().map(|transport| (one, other, *transport)));
         }
         let mut steps: Vec<Step> = (0..STEPS).flat_map(|_| Step::random(rng)).collect();
         if rng.chance(0.4) {
@@ -71,7 +71,7 @@ impl Plan {
             lost: rng.chance(0.3).then(|| rng.index(NAMES.len())),
             slow: rng
                 .chance(0.4)
-                .then(|| (rng.index(CARRIERS.len()), 500 << rng.below(6))),
+                .then(|| (rng.index(TRANSPORTS.len()), 500 << rng.below(6))),
             steps,
         }
     }
@@ -99,11 +99,11 @@ impl Plan {
     }
 
     pub(super) fn is_linked(&self, one: usize, other: usize) -> bool {
-        (0..CARRIERS.len()).any(|carrier| self.has_link(one, other, carrier))
+        (0..TRANSPORTS.len()).any(|transport| self.has_link(one, other, transport))
     }
 
-    fn has_link(&self, one: usize, other: usize, carrier: usize) -> bool {
-        let link = (one.min(other), one.max(other), carrier);
+    fn has_link(&self, one: usize, other: usize, transport: usize) -> bool {
+        let link = (one.min(other), one.max(other), transport);
         let are_up = self.lost != Some(one) && self.lost != Some(other);
         one != other && are_up && !self.missing.contains(&link)
     }
@@ -113,7 +113,7 @@ impl Step {
     fn random(rng: &mut Rng) -> Vec<Self> {
         let peer = rng.index(NAMES.len());
         let other = (peer + 1 + rng.index(NAMES.len() - 1)) % NAMES.len();
-        let carrier = rng.index(CARRIERS.len());
+        let transport = rng.index(TRANSPORTS.len());
         let duration = span(rng);
         vec![match rng.below(21) {
             0..=4 => {
@@ -124,10 +124,10 @@ impl Step {
             5 => Self::Request(peer, other),
             // The first copy of a request is overtaken by its retransmission.
             6 | 7 => {
-                let late = Trouble::Delay(duration);
+                let late = TransportFault::Delay(duration);
                 let moment = Duration::from_micros(50);
                 return vec![
-                    Self::Trouble(carrier, late, moment),
+                    Self::Trouble(transport, late, moment),
                     Self::Request(peer, other),
                     Self::Wait(Duration::from_secs(2)),
                 ];
@@ -137,17 +137,17 @@ impl Step {
             13 | 14 => Self::Restart(peer),
             15..=17 => {
                 let part = rng.unit();
-                let delay = Trouble::Delay(span(rng));
+                let delay = TransportFault::Delay(span(rng));
                 let all = [
-                    Trouble::Cut,
-                    Trouble::Loss(part),
-                    Trouble::Doubles(part),
+                    TransportFault::Cut,
+                    TransportFault::Loss(part),
+                    TransportFault::Doubles(part),
                     delay,
                 ];
-                Self::Trouble(carrier, all[rng.index(all.len())], duration)
+                Self::Trouble(transport, all[rng.index(all.len())], duration)
             }
             18 => Self::Partition(peer, duration),
-            19 => Self::OneWay(peer, other, carrier, duration),
+            19 => Self::OneWay(peer, other, transport, duration),
             _ => Self::SetClock(peer, [-100, -2, 100, 2 * DAY as i64][rng.index(4)]),
         }]
     }

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use peerglass_mail::{Carrier as About, Public, Tier};
+use peerglass_mail::{PublicKey, Tier, TransportInfo};
 use peerglass_net::subscriptions::Publication;
 use peerglass_net::{Net, World};
 use peerglass_record::Off;
@@ -117,7 +117,7 @@ fn a_stream_resumes_within_a_minute_of_a_long_outage() {
 }
 
 /// The first byte of each publication that was read, by its reader, sender and topic.
-type Log = Rc<RefCell<BTreeMap<(Public, Public, String), Vec<u8>>>>;
+type Log = Rc<RefCell<BTreeMap<(PublicKey, PublicKey, String), Vec<u8>>>>;
 
 /// The peers of a case.
 struct Site {
@@ -206,13 +206,13 @@ impl Case {
     }
 
     fn site(self, seed: u64) -> Site {
-        let about = |name, frame| About {
+        let about = |name, frame| TransportInfo {
             frame,
             typical: Duration::from_millis(20),
-            ..About::new(name, Tier::Direct)
+            ..TransportInfo::new(name, Tier::Direct)
         };
-        let carriers = vec![about("near", STREAM), about("far", self.frame)];
-        let mut world = World::with(seed, carriers, config(), Box::new(Off));
+        let transports = vec![about("near", STREAM), about("far", self.frame)];
+        let mut world = World::with(seed, transports, config(), Box::new(Off));
         world.set_rate("far", self.rate);
         if self.traffic == Traffic::Subscribers {
             world.set_rate("near", self.rate);

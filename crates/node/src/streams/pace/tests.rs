@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 use futures::channel::mpsc;
 use futures::{AsyncRead, StreamExt, TryStreamExt};
 use peerglass_core::wire::put_frame;
-use peerglass_core::{Acquaintances, Cx, Effect, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_transfer::{Cid, Config, Event, Local, Message, Transfer, wire};
 use test_support::sized;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -146,7 +146,7 @@ impl Case {
             }
             let mut effects: Vec<Effect<Transfer>> = Vec::new();
             let now = Time::from_secs(9) + began.elapsed();
-            let known = Acquaintances::derived(1);
+            let known = PeerKeys::derived(1);
             let mut cx = Cx::new(now, me, &config, known, &mut rng, &mut effects);
             call(&mut hosts[me.index()].transfer, &mut cx);
             for effect in effects {

@@ -1,4 +1,4 @@
-//! The adapter between a Python `Transport` and the [`Carrier`] trait.
+//! The adapter between a Python `Transport` and the [`Transport`] trait.
 //!
 //! ```text
 //!   driver ── send ──▶ outgoing ── next ──▶ asyncio ──▶ Transport.send
@@ -8,10 +8,10 @@
 //! The two sides share only queues. The driver never takes the GIL, and no Python code runs under
 //! the lock, so a slow or broken transport cannot stall the peer.
 //!
-//! `About` holds a transport's properties: its `Tier` (direct, relayed, or slow like a mixnet), its
-//! maximum frame size, its `typical` round-trip time, and the timeout for a first response
-//! (`patience`). A `Signal` is an event for the driver. `Hints` are this peer's own addresses, and
-//! `Places` those to which it sends announcements.
+//! `TransportInfo` holds a transport's properties: its `Tier` (direct, relayed, or slow like a
+//! mixnet), its maximum frame size, its `typical` round-trip time, and the timeout for a first
+//! response (`patience`). A `Signal` is an event for the driver. `Hints` are this peer's own
+//! addresses, and `Places` those to which it sends announcements.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::poll_fn;
@@ -20,7 +20,7 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use futures::task::AtomicWaker;
-use peerglass_net::{About, Address, Carrier, DialFailure, Signal, Tier};
+use peerglass_net::{Address, DialFailure, Signal, Tier, Transport, TransportInfo};
 use pyo3::prelude::*;
 
 use crate::call::{Call, Done, Executor};
@@ -49,7 +49,7 @@ struct Queues {
 }
 
 struct Shared {
-    about: About,
+    about: TransportInfo,
     is_mesh: bool,
     queues: Mutex<Queues>,
     on_signal: AtomicWaker,
@@ -85,8 +85,8 @@ impl NetLink {
             _ => Tier::Slow,
         };
         let typical = seconds(round_trip, "set the round trip")?;
-        let defaults = About::new(name, tier);
-        let about = About {
+        let defaults = TransportInfo::new(name, tier);
+        let about = TransportInfo {
             is_private,
             frame,
             typical,
@@ -184,7 +184,7 @@ impl NetLink {
 
 impl NetLink {
     /// Returns the driver's end. There is only one.
-    pub(crate) fn carrier(&self) -> PyResult<impl Carrier + use<>> {
+    pub(crate) fn carrier(&self) -> PyResult<impl Transport + use<>> {
         if std::mem::replace(&mut self.0.queues().is_attached, true) {
             let why = "the transport is in use: give each peer its own";
             return Err(PeerglassError::new_err(why));
@@ -200,8 +200,8 @@ impl NetLink {
 
 struct Adapter(Arc<Shared>);
 
-impl Carrier for Adapter {
-    fn about(&self) -> About {
+impl Transport for Adapter {
+    fn about(&self) -> TransportInfo {
         self.0.about.clone()
     }
 

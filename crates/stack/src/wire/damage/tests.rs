@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use peerglass_core::codec::{Codec, PacketView, SimulatedPeers};
-use peerglass_core::{Acquaintances, Cx, Describe, Effect, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Describe, Effect, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_kad::{self as kad, Name, Record, Request, Response, Target};
 use peerglass_store::{Cid, HashKind, cid_of};
 use peerglass_transfer::wire::{Version, WireMessage, encode, frame_length};
@@ -271,7 +271,7 @@ proptest! {
         let mut run = |input: &mut dyn FnMut(&mut Stack, &mut Cx<'_, Stack>)| {
             effects.clear();
             let mut rng = Rng::new(seed);
-            input(&mut stack, &mut Cx::new(Time::ZERO, TO, &config, Acquaintances::derived(1), &mut rng, &mut effects));
+            input(&mut stack, &mut Cx::new(Time::ZERO, TO, &config, PeerKeys::derived(1), &mut rng, &mut effects));
             effects.iter().filter(|effect| matches!(effect, Effect::Send { .. })).count()
         };
         run(&mut |stack, cx| stack.start(cx));

@@ -1,8 +1,8 @@
 //! The commands that reach friends outside the LAN.
 
 use peerglass_core::plain::one_line;
-use peerglass_net::carriers::covert::CovertError;
 use peerglass_net::chat::{Invitation, Lan};
+use peerglass_net::transports::covert::CovertError;
 
 use super::Conversation;
 use crate::commands::chat::access::Access;

@@ -16,7 +16,7 @@ use super::presence::Presence;
 use super::{Invariant, LIFE, SECOND, Verdict};
 use crate::subscriptions::{Publication, Subscribe, Subscriber};
 use crate::world::search::MOMENT;
-use crate::{About, Config, Net, Tier, World};
+use crate::{Config, Net, Tier, TransportInfo, World};
 
 /// The interval at which the oracle checks during a wait.
 const TICK: Duration = Duration::from_secs(15);
@@ -57,12 +57,12 @@ struct Run {
 
 impl Run {
     fn new(plan: &Plan) -> Self {
-        let mut carrier = About::new("lan", Tier::Direct);
+        let mut transport = TransportInfo::new("lan", Tier::Direct);
         if plan.hubs > 0 {
-            carrier = About {
+            transport = TransportInfo {
                 frame: 64 << 10,
                 typical: Duration::from_millis(60),
-                ..About::new("websocket", Tier::Direct)
+                ..TransportInfo::new("websocket", Tier::Direct)
             };
         }
         let config = Config {
@@ -70,8 +70,8 @@ impl Run {
             each: QUEUE,
             ..Config::default()
         };
-        let mut world = World::with(plan.seed, vec![carrier.clone()], config, Box::new(Off));
-        world.set_discovery(&carrier.name, plan.hubs == 0);
+        let mut world = World::with(plan.seed, vec![transport.clone()], config, Box::new(Off));
+        world.set_discovery(&transport.name, plan.hubs == 0);
         let mut presence = Presence::new(plan.hubs);
         Self {
             world,
