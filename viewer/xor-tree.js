@@ -73,10 +73,10 @@ class TreePainter {
     surface.explain(`thick frame: in the routing table of ${asker}`);
   }
 
-  bucketMark({ top, bottom, text, is_shaded: isShaded }) {
+  bucketMark({ top, bottom, text, brief = text, is_shaded: isShaded }) {
     const [corner, far] = [this.#point([0, top]), this.#point([1, bottom])];
     if (isShaded) this.surface.box(0, corner.y, far.x, far.y - corner.y, TINT);
-    const fitting = this.surface.width < WORDY ? text.replace(/^bucket /, "") : text;
+    const fitting = this.surface.width < WORDY ? brief : text;
     this.#write(fitting, [0.997, (top + bottom) / 2], { dx: -1 });
   }
 

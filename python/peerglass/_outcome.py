@@ -15,6 +15,25 @@ from peerglass.protocol import Invariant, Protocol
 class UnrestWarning(UserWarning):
     """A run ended before it came to rest, so its `at_rest` invariants have no verdict."""
 
+    why = ""
+    """The message without its subject."""
+
+
+class Violation(NamedTuple):
+    """The report of a violated invariant, and the parts of it that a headline needs."""
+
+    text: str
+    invariant: str
+    found: str
+    """What was observed: for a Python function, the message of its assertion."""
+
+    @classmethod
+    def of_function(cls, name: str, message: str) -> Violation:
+        return cls(f"the invariant `{name}` is violated: {message}", name, message)
+
+    def __str__(self) -> str:
+        return self.text
+
 
 class Call(NamedTuple):
     """An ask in a run's history. `result` and `end` are `None` until `cx.done` ends it."""
@@ -66,7 +85,10 @@ class Outcome:
     def warn_of_unrest(self) -> None:
         """Warns the caller's caller if `at_rest` invariants have no verdict."""
         if self.unrest is not None:
-            warnings.warn(f"the `at_rest` laws {self.unrest}", UnrestWarning, stacklevel=3)
+            # Users filter this warning by its text, so that keeps the older term.
+            warning = UnrestWarning(f"the `at_rest` laws {self.unrest}")
+            warning.why = self.unrest
+            warnings.warn(warning, stacklevel=3)
 
     def warn_of_spared(self) -> None:
         """Warns, once, if the size of a message has spared it from a fault."""

@@ -32,7 +32,7 @@ from peerglass.units import Duration
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from peerglass._outcome import Call, Outcome
+    from peerglass._outcome import Call, Outcome, Violation
     from peerglass.run import Run
 
 T = TypeVar("T")
@@ -278,6 +278,13 @@ class InvariantViolated(AssertionError, PeerglassError):
     """An invariant was violated. `run` holds the records up to the violation."""
 
     run: Run
+    _violation: Violation | None = None
+
+    @classmethod
+    def _of(cls, violation: Violation, run: Run) -> Self:
+        error = cls(str(violation))
+        error.run, error._violation = run, violation
+        return error
 
     def __reduce__(self) -> tuple[Any, ...]:
         # A `Run` cannot be pickled. Temporary records are deleted with it, so they are copied.

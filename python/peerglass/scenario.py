@@ -365,9 +365,7 @@ class Scenario:
         outcome.warn_of_unrest()
         outcome.warn_of_spared()
         if broken is not None:
-            error = InvariantViolated(broken)
-            error.run = run
-            raise error
+            raise InvariantViolated._of(broken, run)
         if scenario.shares_files:
             outcome.warn_of_missed_asks()
         return run

@@ -18,6 +18,7 @@ from peerglass._global_rngs import for_run
 from peerglass._interrupt import DeferredInterrupt
 from peerglass._live_peers import LivePeer, LiveWorld, View
 from peerglass._native import PeerglassError
+from peerglass._outcome import Violation
 from peerglass._records import gaps
 from peerglass._scenario import arguments
 from peerglass._scenario.resolved import resolve
@@ -568,9 +569,7 @@ class Simulation:
             self._outcome.warn_of_spared()
         if broken is not None:
             self._stopped_by = InvariantViolated.__name__
-            error = InvariantViolated(broken)
-            error.run = self._close(is_complete=False)
-            raise error
+            raise InvariantViolated._of(broken, self._close(is_complete=False))
         return result
 
     def _decide(self, number: int, packet: _native.Packet, time: int) -> tuple[str, Any] | None:
@@ -584,7 +583,7 @@ class Simulation:
         self._done.append(action)
         return action.kind, action.value
 
-    def _broken_invariant(self) -> str | None:
+    def _broken_invariant(self) -> Violation | None:
         """Checks the invariants of a built-in protocol, if anything has changed."""
         if not self._invariants or self._checked_changes == self._native.changes:
             return None

@@ -85,6 +85,7 @@ def test_the_tree_agrees_with_the_keys_and_the_routing_table(protocol: Any, call
         buckets.setdefault(24 - (int(key, 2) ^ own).bit_length(), set()).add(peer)
     texts = {f"bucket {bits}: {len(it & known)} of {len(it)}" for bits, it in buckets.items()}
     drawn = {mark["text"] for mark in marks(replay, "bucket")}
+    assert all(it["brief"] == it["text"].removeprefix("bucket ") for it in marks(replay, "bucket"))
     assert {it for it in drawn if not it.endswith("0 of 0")} == texts | {
         f"p{lookup['peer']} looks up"
     }

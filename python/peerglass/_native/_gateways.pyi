@@ -11,7 +11,7 @@ class NetGateways:
     def leave(self, gateway: str) -> None: ...
     def federate(
         self,
-        carriers: Sequence[str],
+        transports: Sequence[str],
         peers: Sequence[str],
         outbound: object,
         inbound: object,

@@ -76,6 +76,12 @@ class Request:
         with self.interrupt, shown("searching", progress) as self._tell:
             yield
 
+    @property
+    def plan_clause(self) -> str:
+        """What a search with the simulator's plan adds to its assumptions."""
+        seed = self.plan_seed
+        return "" if seed is None else f"; the keys, joins and workloads are those of seed {seed}"
+
     def restarted(self, **changes: Any) -> Request:
         return replace(self, _start=monotonic(), _told=0, **changes)
 

@@ -14,6 +14,7 @@ from typing import Any
 from peerglass import _native
 from peerglass._live_peers import state_of
 from peerglass._native import Peer
+from peerglass._outcome import Violation
 from peerglass._scenario.resolved import Resolved, resolve
 from peerglass._search import Request, simulated
 from peerglass._search.case import Case
@@ -37,6 +38,7 @@ class _Judge:
         self._invariants, self._goal = list(invariants), goal
         self.if_needed = self if invariants or goal else None
         self.gaps: set[str] = set()
+        self.violations: dict[str, Violation] = {}
         self.findings: dict[str, Exception | bool] = {}
         """For each text that it has returned, an exception or whether it is about the goal. The
         engine reports any one of them, because it shrinks the violations of its random runs."""
@@ -55,7 +57,9 @@ class _Judge:
         broken, untimed = _native.judge_world(self._invariants, world)
         self.gaps.update(untimed)
         if broken:
-            return f"the invariant `{broken[0]}` is violated: {broken[1]}", False
+            violation = Violation.of_function(*broken)
+            self.violations[violation.text] = violation
+            return violation.text, False
         if self._goal and self._goal(world):
             return f"the goal `{name_of(self._goal)}` is reached", True
         return None, False
@@ -100,6 +104,7 @@ def _result(scenario: Resolved, request: Request, answer: dict[str, Any], judge:
         finding.run = lambda: simulated.recorded(resolve(scenario.source.from_text(text, file)))
         if isinstance(kind := judge.findings.get(finding.says, finding.reached), Exception):
             finding.raised = kind
+        finding.violation = judge.violations.get(finding.says, finding.violation)
         finding.reached = kind is True
     return result
 

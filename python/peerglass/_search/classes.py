@@ -46,10 +46,8 @@ def search(
     finally:
         watch.end_search()
         protocol.outcome.warn_of_spared()
-    result.request, result.assumed = request, _native.assumptions(request)
+    result.request, result.assumed = request, _native.assumptions(request) + request.plan_clause
     result.again = _again(result, model)
-    if request.plan_seed is not None:
-        result.assumed += f"; the keys, joins and workloads are those of seed {request.plan_seed}"
     # The user has not chosen the default duration, so a cut before it is reported, but is no gap.
     if not request.has_duration:
         result.cuts = [*result.cuts, *result.late_cuts]

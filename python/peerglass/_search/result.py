@@ -7,6 +7,7 @@ from dataclasses import dataclass, field, fields
 from enum import Enum
 from typing import Any
 
+from peerglass._outcome import Violation
 from peerglass._search import Request
 from peerglass.run import Run
 
@@ -36,6 +37,8 @@ class Finding:
     remedy: str | None = None
     reached: bool = False
     invariant: str | None = None
+    violation: Violation | None = None
+    """The parts of `says`, if the engine has them."""
     path: list[dict[str, Any]] = field(default_factory=list)
     lines: Sequence[str] = ()
     """The events or faults of `path` as text."""

@@ -165,6 +165,7 @@ class _Runs:
         result.finding = Finding(
             str(found.error) if is_violation else summary(found.error),
             raised=None if is_violation else found.error,
+            violation=getattr(found.error, "_violation", None) if is_violation else None,
             path=found.faults,
             lines=[f"     seed     {found.seed}", *fault_lines(found.faults)],
             example=Case(as_text(case), None if case.protocol else case.file, None),

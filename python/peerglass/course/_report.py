@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Literal
 
 from peerglass import _guesses, pictures
 from peerglass._native import PeerglassError
-from peerglass._outcome import Call
+from peerglass._outcome import Call, Violation
+from peerglass.course._coverage import Coverage
 from peerglass.course._violation import stalled_since
 from peerglass.found import Found
 from peerglass.replay import Replay
@@ -97,6 +98,8 @@ class Report:
     _view: Callable[[Run], Replay] = Run.replay
     _parts: tuple[str, ...] = ()
     _finding: str | None = None
+    _violation: Violation | None = None
+    _coverage: Coverage | None = None
 
     @property
     def verdict(self) -> Literal["held", "violated", "undecided"]:
@@ -140,8 +143,9 @@ class Report:
         return lines + [f"and {len(self.pending) - _LISTED} more"] * (len(self.pending) > _LISTED)
 
     def _result(self) -> list[str]:
-        # The title is the line above.
-        covered = self.covered.replace(f' of "{self.title}" (', " (")
+        covered = self.covered
+        if self._coverage and str(self._coverage) == covered:
+            covered = self._coverage.below(self.title)
         if self.violation is not None:
             notes = [fill(f"Note: {note}") for note in (*_stall(self.run), *self.gaps)]
             return [fill(f"Result: an invariant is VIOLATED in {covered}:"), self.violation, *notes]

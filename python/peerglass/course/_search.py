@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
 from peerglass._native import PeerglassError
-from peerglass._outcome import UnrestWarning
+from peerglass._outcome import UnrestWarning, Violation
 from peerglass._scenario.arguments import NOT_CHECKED
 from peerglass._scenario.resolved import resolve
 from peerglass.course import _coverage, _statements
@@ -131,21 +131,24 @@ class _Simulated:
     def _simulate(self, scenario: Scenario, has_operations: bool | None = None) -> Report:
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always", UnrestWarning)
-            violation, view = None, self.view
+            violation, parts, view = None, None, self.view
             try:
                 # A report always reads the records, so computing them later would gain nothing.
                 options = {"_eager": True} if self.play is Scenario.simulate else {}
                 run = self.play(scenario, **options)
             except InvariantViolated as broken:
-                run, violation = broken.run, str(broken)
+                run, violation, parts = broken.run, str(broken), broken._violation
         SCENARIOS[run] = scenario
         for invariant in self.after:
             if violation is None and (complaint := _complaint(invariant, run)) is not None:
-                violation = f"the invariant `{invariant.__name__}` is violated: {complaint}"
+                parts = Violation.of_function(invariant.__name__, complaint)
+                violation = parts.text
                 view = partial(self._marked, scenario, invariant.__name__, complaint)
-        gaps = [str(it.message) for it in caught if it.category is UnrestWarning]
+        gaps = []
         for it in caught:
-            if str(it.message) not in gaps:
+            if isinstance(it.message, UnrestWarning):
+                gaps.append(f"the `at_rest` invariants {it.message.why}")
+            else:
                 warnings.warn_explicit(it.message, it.category, it.filename, it.lineno)
         has_operations = self._has_operations() if has_operations is None else has_operations
         # The requests of a workload are in `order`, but are no commands and have no history.
@@ -153,15 +156,18 @@ class _Simulated:
         calls = run.history if violation is None and has_operations and has_history else []
         if calls and (stall := self.stall(run)):
             gaps.append(f"{stall}, and a protocol that does nothing is always safe")
+        covered = _coverage.of_simulations([scenario], run.header["seed"])
         return Report(
             title=scenario.title,
             invariants=_invariants(scenario, self.after),
-            covered=_coverage.of_simulations([scenario], run.header["seed"]),
+            covered=str(covered),
             pending=tuple(call for call in calls if call.end is None),
             violation=violation,
-            gaps=tuple(gap.replace("` laws ", "` invariants ") for gap in gaps),
+            gaps=tuple(gaps),
             run=run,
             _view=view,
+            _violation=parts,
+            _coverage=covered,
         )
 
     def _has_operations(self) -> bool:
@@ -217,7 +223,8 @@ class Hunt(_Simulated):
             if shown is None or not shown.gaps:
                 shown = replace(report, gaps=tuple(f"seed {seed}: {gap}" for gap in report.gaps))
         assert shown is not None
-        return replace(shown, covered=_coverage.of_simulations(scenarios))
+        covered = _coverage.of_simulations(scenarios)
+        return replace(shown, covered=str(covered), _coverage=covered)
 
 
 Search = Check | Explore | Hunt | Script
@@ -247,12 +254,17 @@ def _seeds(count: int, first: int = 1) -> range:
     return range(first, first + count)
 
 
-def _report(scenario: Scenario, found: Found, covered: str) -> Report:
+def _report(scenario: Scenario, found: Found, covered: _coverage.Coverage) -> Report:
     report = Report(
-        title=scenario.title, invariants=_invariants(scenario), covered=covered, found=found
+        title=scenario.title,
+        invariants=_invariants(scenario),
+        covered=str(covered),
+        found=found,
+        _coverage=covered,
     )
     if found.broken is not None:
-        return replace(report, violation=_counterexample(found), run=found.run)
+        parts = found._finding().violation
+        return replace(report, violation=_counterexample(found), run=found.run, _violation=parts)
     return replace(report, gaps=found.gaps or (("no run comes to rest",) if found else ()))
 
 

@@ -19,6 +19,7 @@ from types import FrameType
 from typing import Any, NoReturn
 
 from peerglass._native import PeerglassError
+from peerglass._outcome import Violation
 from peerglass.course import Module, Report
 from peerglass.course._search import Script
 from peerglass.course.lessons._story import listed
@@ -186,7 +187,7 @@ def _of_error(why: BaseException, places: Places) -> Reply:
 
 def _of_report(report: Report) -> Reply:
     if report.violation is not None:
-        summary = _headline(report.violation)
+        summary = _headline(report)
     elif report.gaps:
         summary = report.gaps[0]
     else:
@@ -199,17 +200,13 @@ def _of_report(report: Report) -> Reply:
         return reply | {"text": f"{report}\n\n{why}"}
 
 
-def _headline(violation: str) -> str:
+def _headline(report: Report) -> str:
     """Returns the finding, and then the invariant: the page cuts off a long line."""
-    # A simulation's table follows, or the numbered events of a counterexample.
-    first, *rows = re.split(r"\n {1,8}(?=\S)", violation)
-    parts = re.fullmatch(r"the (invariant `.+?`) is violated:\s(.+)", first, re.DOTALL)
-    if parts is None:
-        return first
-    found = (row.removeprefix("found").lstrip() for row in rows if row.startswith("found "))
-    # A consistency checker's proof follows the operation that it marks.
-    finding = re.sub(r"(?s)(✕[^\n]*)\n.*", r"\1", next(found, parts[2]))
-    return f"{finding} ({parts[1]})"
+    if not isinstance(parts := report._violation, Violation):
+        return str(report.found.broken if report.found else report.violation)
+    # Indented lines are details, and a consistency checker's proof follows the line that it marks.
+    finding = re.sub(r"(?s)(✕[^\n]*)\n.*|\n +\S.*", r"\1", parts.found)
+    return f"{finding} (invariant `{parts.invariant}`)"
 
 
 class _Session(Session):

@@ -32,6 +32,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
                 bottom,
                 text,
                 is_shaded,
+                ..
             } => {
                 let fill = if is_shaded { "#eef1f6" } else { "none" };
                 svg.rect(

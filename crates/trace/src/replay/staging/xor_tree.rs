@@ -51,6 +51,8 @@ pub(crate) enum Mark {
         top: f64,
         bottom: f64,
         text: String,
+        /// The text for a narrow picture.
+        brief: String,
         is_shaded: bool,
     },
     Branch {
@@ -318,9 +320,10 @@ impl<'a> Tree<'a> {
                 .flat_map(|leaf| &self.peers[leaf.peers.clone()]);
             let all = peers.clone().count();
             let count = peers.filter(|(_, id)| known.contains(id)).count();
-            let text = match bucket(&leaves[0]) {
-                Some(bits) if self.is_complete => format!("bucket {bits}: {count} of {all}"),
-                Some(bits) => format!("bucket {bits}: {count}"),
+            let bits = bucket(&leaves[0]);
+            let brief = match bits {
+                Some(bits) if self.is_complete => format!("{bits}: {count} of {all}"),
+                Some(bits) => format!("{bits}: {count}"),
                 None => format!("p{} looks up", self.lookup.operation.peer),
             };
             let top = self.y(row);
@@ -328,7 +331,8 @@ impl<'a> Tree<'a> {
             Mark::Bucket {
                 top,
                 bottom: self.y(row),
-                text,
+                text: bits.map_or_else(|| brief.clone(), |_| format!("bucket {brief}")),
+                brief,
                 is_shaded: index % 2 == 0,
             }
         })
