@@ -61,7 +61,8 @@ fn judge(file: &str, text: &str) -> Vec<String> {
         format!("{PACKAGE}{file} imports `{name}`, which is above it: move what they share down")
     });
     let mut problems = Vec::from_iter(upward);
-    if text.contains("scenario._") && !OWNERS.contains(&file) {
+    let mut members = text.split("scenario._").skip(1);
+    if members.any(|it| !it.starts_with('_')) && !OWNERS.contains(&file) {
         problems.push(format!(
             "{PACKAGE}{file} uses a private member of `Scenario`: read `resolve(scenario)` instead"
         ));
@@ -126,6 +127,7 @@ mod tests {
     fn only_its_owners_use_the_private_members_of_a_scenario() {
         let text = "keys = scenario._keys";
         assert!(judge("live.py", text)[0].contains("private member"));
+        assert!(judge("live.py", "scenario.__name__").is_empty());
         assert!(judge("_scenario/resolved.py", text).is_empty());
     }
 }
