@@ -46,6 +46,7 @@ use crate::error::{PeerglassError, is_interrupt};
 use crate::invariants::{judge, seen, world};
 use crate::protocol::{ClassEvent, ClassMessage};
 use crate::subject::wire_len;
+use crate::violation::Violated;
 use global_rngs::GlobalRngs;
 use replays::Replays;
 use request::{Method, Request};
@@ -442,9 +443,7 @@ impl ClassSystem {
         let verdict = || {
             let note_untimed = &mut |law: &str| self.note(&probes::untimed_gap(law));
             if let Some((law, says)) = judge(laws, &world, note_untimed)? {
-                let says =
-                    format!("{law}{NAME_SEPARATOR}the invariant `{law}` is violated: {says}");
-                return Ok(Some(says));
+                return Ok(Some(format!("{law}{NAME_SEPARATOR}{says}")));
             }
             match goal.map(|goal| goal.bind(py)) {
                 Some(goal) if goal.call1((&world,))?.is_truthy()? => {
@@ -534,13 +533,15 @@ impl ClassSystem {
         if let Some(mut broken) = report.broken.filter(|_| !is_void) {
             hide_internals(&mut broken.path);
             let named = broken.says.split_once(NAME_SEPARATOR);
-            let says = named.map_or(broken.says.as_str(), |(_, says)| says);
+            let violated = named.map(|(name, message)| Violated::of_function(name, message));
+            let says = violated.as_ref().map_or(&broken.says, |it| &it.text);
             crate::found::record(self, &broken.path, &explored.details, says, folder)?;
             let has_stopped = explored.gaps.iter().any(|gap| gap.is_stop());
             found.set_item("shortest", self.is_exhaustive && !has_stopped)?;
             found.set_item("reached", named.is_none())?;
             found.set_item("invariant", named.map(|(name, _)| name))?;
             found.set_item("says", says)?;
+            found.set_item("violation", violated)?;
             found.set_item("surprises", broken.surprises)?;
             found.set_item("path", self.path(py, &broken.path, &explored.details)?)?;
             found.set_item("cycle", explored.cycle)?;

@@ -80,6 +80,7 @@ mod text;
 #[cfg(feature = "net")]
 mod thread_bound;
 mod topology;
+mod violation;
 mod work;
 #[cfg(feature = "net")]
 mod world;

@@ -28,6 +28,7 @@ use crate::key_path;
 use crate::on_demand::{FirstRunLog, OnDemand};
 use crate::scenario_file::ScenarioFile;
 use crate::subject::ClassSubject;
+use crate::violation::Violated;
 
 /// The interval between checks for signals such as Ctrl-C.
 pub(crate) const SIGNAL_INTERVAL: Duration = Duration::from_millis(50);
@@ -163,7 +164,7 @@ pub(crate) fn simulate(
     protocol: Option<Setup>,
     builtin_laws: bool,
     on_demand: Option<Py<PyAny>>,
-) -> PyResult<Option<String>> {
+) -> PyResult<Option<Violated>> {
     let capture = level(capture)?;
     let class = protocol.map(Class::new).transpose()?;
     let holds_python = class.is_some();
@@ -318,7 +319,7 @@ fn run(
     mut progress: Progress,
     class: Option<&Class>,
     builtin_laws: bool,
-) -> PyResult<Option<String>> {
+) -> PyResult<Option<Violated>> {
     let mut run = RecordedRun::new(scenario, seed, folder, capture, class, builtin_laws, |it| {
         it
     })?;
@@ -332,7 +333,7 @@ fn run(
     run.finish(!is_cut_short)?;
     match progress.stopped {
         Some(error) => Err(error),
-        None => Ok(violation.map(|violation| violation.to_string())),
+        None => Ok(violation.map(Violated::from)),
     }
 }
 

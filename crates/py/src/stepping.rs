@@ -39,6 +39,7 @@ use crate::replay::{Replay, selection};
 use crate::scenario_file::ScenarioFile;
 use crate::simulate::{self, RecordedRun, SIGNAL_INTERVAL};
 use crate::subject::ASK;
+use crate::violation::Violated;
 use intercept::Hook;
 use observer::{Observed, Observer};
 pub(crate) use packet::{Packet, fields_to_python};
@@ -313,17 +314,17 @@ impl Stepper {
     }
 
     /// Returns the violation of an invariant that the engine checks, if there is one.
-    fn violation(&self) -> PyResult<Option<String>> {
+    fn violation(&self) -> PyResult<Option<Violated>> {
         let mut run = self.running()?;
         let violation = controls(&mut run)?.violation().cloned();
         violation
             .iter()
             .for_each(|violation| self.violation.set(violation));
-        Ok(violation.map(|violation| violation.to_string()))
+        Ok(violation.map(Violated::from))
     }
 
     /// Evaluates the invariants of a built-in protocol in `world`, and returns the first violation.
-    fn judge(&self, laws: Vec<Py<PyAny>>, world: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
+    fn judge(&self, laws: Vec<Py<PyAny>>, world: &Bound<'_, PyAny>) -> PyResult<Option<Violated>> {
         let Some((law, says)) = invariants::judge(&laws, world, &mut |_| ())? else {
             return Ok(None);
         };
@@ -340,7 +341,7 @@ impl Stepper {
             found: breach.found,
         };
         self.violation.set(&violation);
-        Ok(Some(violation.to_string()))
+        Ok(Some(violation.into()))
     }
 
     /// Writes the records and the summary. `scenario.toml` stays only if it repeats the run.

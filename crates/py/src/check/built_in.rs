@@ -26,6 +26,7 @@ use crate::class::{Class, Setup};
 use crate::error::raise;
 use crate::interrupt;
 use crate::simulate::read;
+use crate::violation::Violated;
 
 /// The maximum number of runs for shrinking, as in `peerglass hunt`.
 const SHRINKING_RUNS: usize = 500;
@@ -193,6 +194,7 @@ fn hunt(
     stop.finish()?;
     let shrunk = shrunk.map_err(|why| raise("shrink the case", &why))?;
     result.set_item("says", shrunk.violation.to_string())?;
+    result.set_item("violation", Violated::from(shrunk.violation))?;
     Ok(Some(shrunk.scenario))
 }
 
