@@ -159,7 +159,7 @@ class Setup(NamedTuple):
     main: Kind
     others: dict[int, Kind]
     commands: list[Any]
-    laws: list[Invariant]
+    invariants: list[Invariant]
     at_rest: list[Invariant]
     progress_within: float | None
     every_event: bool
@@ -173,3 +173,8 @@ class Setup(NamedTuple):
     def classes(self) -> list[type[Protocol]]:
         """The classes that peers run, each once."""
         return [*dict.fromkeys(made for made, _ in (self.main, *self.others.values()))]
+
+    @property
+    def laws(self) -> list[Invariant]:
+        """The name by which earlier builds of the extension read `invariants`."""
+        return self.invariants

@@ -386,7 +386,8 @@ impl ClassSystem {
     ) -> Result<Exploration<Self>, Aborted<Self>> {
         let class = &self.class;
         let goal = self.goal.as_ref();
-        let always: Invariant<'_, Self> = &mut |views| self.evaluate(py, &class.laws, goal, views);
+        let always: Invariant<'_, Self> =
+            &mut |views| self.evaluate(py, &class.invariants, goal, views);
         let resting: Invariant<'_, Self> =
             &mut |views| self.evaluate(py, &class.at_rest, None, views);
         let at_rest = (!class.at_rest.is_empty()).then_some(resting);
@@ -412,26 +413,26 @@ impl ClassSystem {
         }
     }
 
-    /// Returns a message if the peers violate one of `laws` or have reached the `goal`.
+    /// Returns a message if the peers violate one of `invariants` or have reached the `goal`.
     fn evaluate(
         &self,
         py: Python<'_>,
-        laws: &[Py<PyAny>],
+        invariants: &[Py<PyAny>],
         goal: Option<&Py<PyAny>>,
         views: &[View<'_, Self>],
     ) -> PyResult<Option<String>> {
         // Shrinking a run is pointless when the search is about to restart.
-        if (laws.is_empty() && goal.is_none()) || self.lacks_history.get() {
+        if (invariants.is_empty() && goal.is_none()) || self.lacks_history.get() {
             return Ok(None);
         }
-        self.verdict(py, laws, goal, views, self.views(py, views)?)
+        self.verdict(py, invariants, goal, views, self.views(py, views)?)
     }
 
     /// Does the same for `peers`, which are the `views` as invariants get them.
     fn verdict<'py>(
         &self,
         py: Python<'py>,
-        laws: &[Py<PyAny>],
+        invariants: &[Py<PyAny>],
         goal: Option<&Py<PyAny>>,
         views: &[View<'_, Self>],
         peers: Vec<Bound<'py, PyAny>>,
@@ -441,9 +442,9 @@ impl ClassSystem {
             world.setattr(intern!(py, "_asks"), history)?;
         }
         let verdict = || {
-            let note_untimed = &mut |law: &str| self.note(&probes::untimed_gap(law));
-            if let Some((law, says)) = judge(laws, &world, note_untimed)? {
-                return Ok(Some(format!("{law}{NAME_SEPARATOR}{says}")));
+            let note_untimed = &mut |invariant: &str| self.note(&probes::untimed_gap(invariant));
+            if let Some((invariant, says)) = judge(invariants, &world, note_untimed)? {
+                return Ok(Some(format!("{invariant}{NAME_SEPARATOR}{says}")));
             }
             match goal.map(|goal| goal.bind(py)) {
                 Some(goal) if goal.call1((&world,))?.is_truthy()? => {

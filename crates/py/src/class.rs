@@ -21,7 +21,7 @@ pub(crate) struct Setup {
     main: PeerClass,
     others: BTreeMap<u32, PeerClass>,
     commands: Vec<Py<PyAny>>,
-    laws: Vec<Py<PyAny>>,
+    invariants: Vec<Py<PyAny>>,
     at_rest: Vec<Py<PyAny>>,
     progress_within: Option<f64>,
     every_event: bool,
@@ -60,12 +60,12 @@ pub(crate) struct Class {
     /// because file-sharing requests use the same counter.
     added: Mutex<BTreeMap<usize, Py<PyAny>>>,
     /// The invariants that must hold in every state.
-    pub(crate) laws: Vec<Py<PyAny>>,
+    pub(crate) invariants: Vec<Py<PyAny>>,
     /// The invariants that must hold once the run is at rest (quiescent).
     pub(crate) at_rest: Vec<Py<PyAny>>,
     /// The maximum time that `at_rest` may stay violated in a run that never comes to rest.
     pub(crate) progress_within: Option<Duration>,
-    /// Whether a simulation checks `laws` after every event.
+    /// Whether a simulation checks `invariants` after every event.
     pub(crate) every_event: bool,
     /// Whether a class without `@shows` shows its attributes. On a node they may hold secrets.
     pub(crate) shows_attributes: bool,
@@ -127,7 +127,7 @@ impl Class {
             ledger: Ledger::new(setup.commands.len(), setup.outcome),
             others: setup.others,
             asks: setup.commands,
-            laws: setup.laws,
+            invariants: setup.invariants,
             at_rest: setup.at_rest,
             progress_within: (setup.progress_within)
                 .map(|seconds| Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX)),
@@ -171,7 +171,7 @@ impl Class {
             others: BTreeMap::new(),
             asks: Vec::new(),
             added: Mutex::default(),
-            laws: Vec::new(),
+            invariants: Vec::new(),
             at_rest: Vec::new(),
             progress_within: None,
             every_event: false,
@@ -187,8 +187,8 @@ impl Class {
     }
 
     /// Returns whether there are invariants of either kind.
-    pub(crate) fn has_laws(&self) -> bool {
-        !self.laws.is_empty() || !self.at_rest.is_empty()
+    pub(crate) fn has_invariants(&self) -> bool {
+        !self.invariants.is_empty() || !self.at_rest.is_empty()
     }
 
     /// Returns the neighbours of `peer`, if the scenario has a graph.

@@ -31,20 +31,20 @@ const EVENTUALLY: &str = "it must hold eventually, and its deadline has passed";
 const AT_REST: &str = "it must hold once the run is at rest";
 const IN_TIME: &str = "it must come to hold within `progress_within`";
 
-/// Returns a violation of the function `law` with the message `says`.
-pub(crate) fn breach(law: &str, says: String) -> Breach {
-    Breach::new(format!("`{law}` holds"), says)
+/// Returns a violation of the function `invariant` with the message `says`.
+pub(crate) fn breach(invariant: &str, says: String) -> Breach {
+    Breach::new(format!("`{invariant}` holds"), says)
 }
 
-/// Returns the statement that a violation reports for the function `name` in `laws`. One whose
+/// Returns what a violation states for the function `name` in `invariants`. One whose
 /// docstring begins with "Eventually" is a liveness property, which asserts only after a deadline.
-pub(crate) fn statement(py: Python<'_>, laws: &[Py<PyAny>], name: &str) -> &'static str {
-    let text = |law: &Py<PyAny>, attribute: &str| -> PyResult<String> {
-        law.bind(py).getattr(attribute)?.extract::<String>()
+pub(crate) fn statement(py: Python<'_>, invariants: &[Py<PyAny>], name: &str) -> &'static str {
+    let text = |invariant: &Py<PyAny>, attribute: &str| -> PyResult<String> {
+        invariant.bind(py).getattr(attribute)?.extract::<String>()
     };
-    let is_eventual = laws.iter().any(|law| {
-        text(law, "__name__").is_ok_and(|it| it == name)
-            && text(law, "__doc__").is_ok_and(|it| it.trim_start().starts_with("Eventually"))
+    let is_eventual = invariants.iter().any(|invariant| {
+        text(invariant, "__name__").is_ok_and(|it| it == name)
+            && text(invariant, "__doc__").is_ok_and(|it| it.trim_start().starts_with("Eventually"))
     });
     if is_eventual { EVENTUALLY } else { ALWAYS }
 }
@@ -79,7 +79,8 @@ impl Invariant<ClassPeer, Heard<ClassPeer>> for InvariantFunctions {
 
     fn on_look(&mut self, view: &Simulated<'_>) -> Verdict {
         let class = view.config();
-        let is_due = view.is_end() || !class.laws.is_empty() || class.progress_within.is_some();
+        let is_due =
+            view.is_end() || !class.invariants.is_empty() || class.progress_within.is_some();
         let is_skipped = view.now() < self.next_check && !class.every_event && !view.is_end();
         if class.has_raised() || !is_due || is_skipped {
             return Ok(());
@@ -90,9 +91,9 @@ impl Invariant<ClassPeer, Heard<ClassPeer>> for InvariantFunctions {
         }
         match Python::attach(|py| self.check(py, view)) {
             Ok(None) => Ok(()),
-            Ok(Some((law, says))) => {
-                self.name = intern_name(&law);
-                Err(breach(&law, says))
+            Ok(Some((invariant, says))) => {
+                self.name = intern_name(&invariant);
+                Err(breach(&invariant, says))
             }
             Err(error) => {
                 class.raise(error, || "in a law".to_owned());
@@ -117,9 +118,9 @@ impl InvariantFunctions {
     fn check(&mut self, py: Python<'_>, view: &Simulated<'_>) -> PyResult<Broken> {
         let class = view.config();
         let world = self.world(py, view, false)?;
-        let broken = judge(&class.laws, &world, &mut |_| ())?;
-        if let Some((law, _)) = &broken {
-            self.says = statement(py, &class.laws, law);
+        let broken = judge(&class.invariants, &world, &mut |_| ())?;
+        if let Some((invariant, _)) = &broken {
+            self.says = statement(py, &class.invariants, invariant);
         }
         match broken {
             None if !class.at_rest.is_empty() => self.check_progress(py, view),
@@ -153,9 +154,9 @@ impl InvariantFunctions {
         let violated_for = view.now().since(since);
         let is_early = !is_at_rest && within.is_some_and(|within| violated_for < within);
         let undecided = match &broken {
-            Some((law, _)) if is_early => Some(format!(
-                "have no verdict: `{law}` has been violated for less than `progress_within`, so \
-                 raise `duration`"
+            Some((invariant, _)) if is_early => Some(format!(
+                "have no verdict: `{invariant}` has been violated for less than \
+                 `progress_within`, so raise `duration`"
             )),
             _ => (why_not_at_rest.filter(|_| !is_evaluated)).map(|why| {
                 format!("were not evaluated, because the run did not end at rest; {why}")
@@ -271,16 +272,16 @@ pub(crate) fn world<'py>(
 /// Evaluates the invariants, and returns the first violation. One that reads times from a world
 /// without them has no verdict, even if it catches the error: `untimed` gets its name.
 pub(crate) fn judge(
-    laws: &[Py<PyAny>],
+    invariants: &[Py<PyAny>],
     world: &Bound<'_, PyAny>,
     untimed: &mut dyn FnMut(&str),
 ) -> PyResult<Broken> {
     let py = world.py();
     let lacked = intern!(world.py(), "_has_lacked_times");
-    for law in laws {
-        let name = || law.bind(py).getattr("__name__")?.extract::<String>();
+    for invariant in invariants {
+        let name = || invariant.bind(py).getattr("__name__")?.extract::<String>();
         crate::work::count_invariant();
-        let answer = law.bind(py).call1((world,));
+        let answer = invariant.bind(py).call1((world,));
         if world.getattr(lacked)?.is_truthy()? {
             world.setattr(lacked, false)?;
             untimed(&name()?);

@@ -381,7 +381,8 @@ impl RecordedRun {
         }
         let recording = Recording::create(folder, header(&scenario, seed), capture)
             .map_err(|why| record_error(folder, &why))?;
-        let laws = (builtin_laws || class.is_some_and(Class::has_laws)).then(Invariants::all);
+        let invariants =
+            (builtin_laws || class.is_some_and(Class::has_invariants)).then(Invariants::all);
         let writable = file.as_ref().filter(|_| class.is_none());
         let text = writable.and_then(|file| file.text(&scenario, seed));
         let expected = scenario.expect.clone();
@@ -390,7 +391,7 @@ impl RecordedRun {
             .start(
                 seed,
                 wrap(violation.recorder(Box::new(recording))),
-                laws.as_ref(),
+                invariants.as_ref(),
             )
             .map_err(|why| raise("set up the scenario", &why))?;
         file.map_or(Ok(()), |file| file.replace(text))?;

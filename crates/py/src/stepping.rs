@@ -324,14 +324,18 @@ impl Stepper {
     }
 
     /// Evaluates the invariants of a built-in protocol in `world`, and returns the first violation.
-    fn judge(&self, laws: Vec<Py<PyAny>>, world: &Bound<'_, PyAny>) -> PyResult<Option<Violated>> {
-        let Some((law, says)) = invariants::judge(&laws, world, &mut |_| ())? else {
+    fn judge(
+        &self,
+        functions: Vec<Py<PyAny>>,
+        world: &Bound<'_, PyAny>,
+    ) -> PyResult<Option<Violated>> {
+        let Some((name, says)) = invariants::judge(&functions, world, &mut |_| ())? else {
             return Ok(None);
         };
-        let breach = invariants::breach(&law, says);
+        let breach = invariants::breach(&name, says);
         let violation = Violation {
-            law: intern_name(&law),
-            says: invariants::statement(world.py(), &laws, &law),
+            law: intern_name(&name),
+            says: invariants::statement(world.py(), &functions, &name),
             seed: self.seed,
             time: Time::from_nanos(self.now()),
             record: self.records().checked_sub(1),

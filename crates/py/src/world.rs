@@ -36,7 +36,7 @@ pub(crate) struct NetWorld {
 impl NetWorld {
     /// Creates a world. Each transport has a name and a round-trip time in seconds.
     #[new]
-    fn new(seed: u64, carriers: Vec<(String, f64)>, record: bool) -> PyResult<Self> {
+    fn new(seed: u64, transports: Vec<(String, f64)>, record: bool) -> PyResult<Self> {
         let about = |(name, round_trip): (String, f64)| {
             let typical = seconds(round_trip, "set the transport's round-trip time")?;
             Ok(TransportInfo {
@@ -44,11 +44,11 @@ impl NetWorld {
                 ..TransportInfo::new(&name, Tier::Direct)
             })
         };
-        let carriers = carriers.into_iter().map(about).collect::<PyResult<_>>()?;
+        let transports = transports.into_iter().map(about).collect::<PyResult<_>>()?;
         let world = if record {
-            World::with_carriers(seed, carriers)
+            World::with_carriers(seed, transports)
         } else {
-            World::with(seed, carriers, Config::default(), Box::new(Off))
+            World::with(seed, transports, Config::default(), Box::new(Off))
         };
         let (queue, queued) = unbounded_channel();
         let is_running = false.into();
@@ -64,9 +64,9 @@ impl NetWorld {
         self.world.now().as_secs_f64()
     }
 
-    fn open(&mut self, name: &str, carriers: Option<Vec<String>>) -> NetPeer {
-        let net = match &carriers {
-            Some(carriers) => self.world.open_on(name, &borrowed(carriers)),
+    fn open(&mut self, name: &str, transports: Option<Vec<String>>) -> NetPeer {
+        let net = match &transports {
+            Some(transports) => self.world.open_on(name, &borrowed(transports)),
             None => self.world.open(name),
         };
         NetPeer::new(net, Executor::World(Arc::clone(&self.executor)))
@@ -90,20 +90,20 @@ impl NetWorld {
         Ok(())
     }
 
-    fn set_rate(&mut self, carrier: &str, bytes_per_second: u64) {
-        self.world.set_rate(carrier, bytes_per_second);
+    fn set_rate(&mut self, transport: &str, bytes_per_second: u64) {
+        self.world.set_rate(transport, bytes_per_second);
     }
 
-    fn set_discovery(&mut self, carrier: &str, has_discovery: bool) {
-        self.world.set_discovery(carrier, has_discovery);
+    fn set_discovery(&mut self, transport: &str, has_discovery: bool) {
+        self.world.set_discovery(transport, has_discovery);
     }
 
-    fn listen(&mut self, name: &str, carrier: &str, address: &str) {
-        self.world.listen(name, carrier, address);
+    fn listen(&mut self, name: &str, transport: &str, address: &str) {
+        self.world.listen(name, transport, address);
     }
 
-    fn address(&self, name: &str, carrier: &str) -> String {
-        self.world.address(name, carrier)
+    fn address(&self, name: &str, transport: &str) -> String {
+        self.world.address(name, transport)
     }
 
     fn introduce(&mut self, one: &str, other: &str) -> String {
@@ -135,7 +135,7 @@ impl NetWorld {
 
     fn trouble(
         &mut self,
-        carrier: &str,
+        transport: &str,
         loss: f64,
         doubles: f64,
         delay: f64,
@@ -143,12 +143,12 @@ impl NetWorld {
     ) -> PyResult<()> {
         let lasting = seconds(lasting, "set the fault's duration")?;
         let delay = TransportFault::Delay(seconds(delay, "set the delay")?);
-        for trouble in [
+        for fault in [
             TransportFault::Loss(loss),
             TransportFault::Doubles(doubles),
             delay,
         ] {
-            self.world.trouble(carrier, trouble, lasting);
+            self.world.trouble(transport, fault, lasting);
         }
         Ok(())
     }

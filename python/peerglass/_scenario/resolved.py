@@ -199,7 +199,7 @@ class Resolved:
             others={},
             # A handler may mutate a command, which must not affect other runs.
             commands=[copy.deepcopy(command) for command in originals],
-            laws=list(self.invariants),
+            invariants=list(self.invariants),
             at_rest=list(self.at_rest) if within or self.keys.get("simulate_at_rest") else [],
             progress_within=within,
             every_event=bool(self.keys.get("every_event")),

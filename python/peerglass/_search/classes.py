@@ -39,8 +39,8 @@ def search(
 ) -> Result:
     commands, watch = workloads.plan(scenario, request, protocol.commands), Watch([request.goal])
     _complete(request, scenario, protocol, keys)
-    always, at_rest = watch.observing(protocol.laws), watch.observing(protocol.at_rest)
-    protocol = protocol._replace(commands=commands, laws=always, at_rest=at_rest)
+    always, at_rest = watch.observing(protocol.invariants), watch.observing(protocol.at_rest)
+    protocol = protocol._replace(commands=commands, invariants=always, at_rest=at_rest)
     try:
         result = _confirmed(scenario, request, protocol, watch)
     finally:

@@ -70,14 +70,14 @@ pub(crate) fn follow_order(
 ) -> PyResult<Bound<'_, PyDict>> {
     let scenario = read(text, &file, None)?.0;
     let result = PyDict::new(py);
-    let laws = Invariants::all();
-    result.set_item("invariants", invariant_names(&scenario, &laws, false))?;
+    let invariants = Invariants::all();
+    result.set_item("invariants", invariant_names(&scenario, &invariants, false))?;
     let order = scenario.order().iter();
     let described = order.map(|turn| (has_diverged(turn), described_sends(turn)));
     result.set_item("described", Vec::from_iter(described))?;
     with_invariants(scenario, judge, |scenario| {
         let seed = scenario.seed;
-        match scenario.start(seed, Box::new(Off), Some(&laws)) {
+        match scenario.start(seed, Box::new(Off), Some(&invariants)) {
             Ok(mut run) => match run.run(1, &mut |_| true) {
                 Some(violation) => result.set_item("says", violation.to_string()),
                 None => Ok(()),
@@ -139,9 +139,9 @@ fn check(
     result: &Bound<'_, PyDict>,
 ) -> PyResult<Option<Scenario>> {
     let (limits, model) = request.limits()?;
-    let laws = Invariants::all();
+    let invariants = Invariants::all();
     let options = Options {
-        laws,
+        laws: invariants,
         reach,
         limits,
     };

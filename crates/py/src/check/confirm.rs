@@ -182,17 +182,18 @@ impl ClassSystem {
         expected: Option<&str>,
     ) -> Result<(), Stop> {
         let py = peers.py;
-        let failure = |laws: &[Py<PyAny>], goal: Option<&Py<PyAny>>| -> PyResult<Option<String>> {
-            if laws.is_empty() && goal.is_none() {
-                return Ok(None);
-            }
-            match self.verdict(py, laws, goal, &peers.views(), peers.seen(copies)?) {
-                Ok(says) => Ok(says.as_deref().map(name_in)),
-                Err(why) if is_interrupt(&why) => Err(why),
-                Err(why) => Ok(Some(type_name(py, &why))),
-            }
-        };
-        let mut found = failure(&self.class.laws, self.goal.as_ref())?;
+        let failure =
+            |invariants: &[Py<PyAny>], goal: Option<&Py<PyAny>>| -> PyResult<Option<String>> {
+                if invariants.is_empty() && goal.is_none() {
+                    return Ok(None);
+                }
+                match self.verdict(py, invariants, goal, &peers.views(), peers.seen(copies)?) {
+                    Ok(says) => Ok(says.as_deref().map(name_in)),
+                    Err(why) if is_interrupt(&why) => Err(why),
+                    Err(why) => Ok(Some(type_name(py, &why))),
+                }
+            };
+        let mut found = failure(&self.class.invariants, self.goal.as_ref())?;
         if found.is_none() && (holds_at_rest.is_some() || expected.is_some()) {
             // An at-rest invariant may fail on the way.
             let counts = holds_at_rest == Some(true) || expected.is_some();

@@ -168,10 +168,10 @@ fn follows_hash_seed(value: &Data) -> bool {
 }
 
 /// Returns the gap of an invariant that was skipped because it reads times, which states lack.
-pub(super) fn untimed_gap(law: &str) -> String {
+pub(super) fn untimed_gap(invariant: &str) -> String {
     format!(
-        "the invariant `{law}` reads `world.now` or `world.timeline`, which only simulations have: \
-         state it with `peer.state` and `peer.events`"
+        "the invariant `{invariant}` reads `world.now` or `world.timeline`, which only \
+         simulations have: state it with `peer.state` and `peer.events`"
     )
 }
 

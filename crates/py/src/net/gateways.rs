@@ -74,14 +74,14 @@ impl NetGateways {
 
     fn federate(
         &self,
-        carriers: Vec<String>,
+        transports: Vec<String>,
         peers: Vec<String>,
         outbound: Lists,
         inbound: Lists,
         done: Done,
     ) -> PyResult<Call> {
         let policy = Federation::new()
-            .inside_carriers(carriers)
+            .inside_carriers(transports)
             .inside_peers(read_keys(&peers)?)
             .outbound(outbound.allow()?)
             .inbound(inbound.allow()?);

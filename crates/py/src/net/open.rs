@@ -84,7 +84,7 @@ fn open_net(
         }
     };
     for link in links.try_iter()? {
-        builder = builder.carrier(link?.cast::<NetLink>()?.get().carrier()?);
+        builder = builder.carrier(link?.cast::<NetLink>()?.get().transport()?);
     }
     for (name, why) in failed {
         builder = builder.failed_carrier(name, why);

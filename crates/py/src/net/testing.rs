@@ -38,7 +38,7 @@ fn check_transport(
     if let Some(address) = address {
         suite = suite.address(address);
     }
-    let outcome = suite.run(dialler.carrier()?, listener.carrier()?);
+    let outcome = suite.run(dialler.transport()?, listener.transport()?);
     Executor::Runtime.spawn(done, async { Ok(verdict(outcome.await)) })
 }
 

@@ -44,7 +44,7 @@ struct Queues {
     unsent: usize,
     /// The rate that the transport has reported, in bytes per second.
     rate: Option<u64>,
-    /// Whether [`NetLink::carrier`] has already created the driver's end.
+    /// Whether [`NetLink::transport`] has already created the driver's end.
     is_attached: bool,
 }
 
@@ -184,7 +184,7 @@ impl NetLink {
 
 impl NetLink {
     /// Returns the driver's end. There is only one.
-    pub(crate) fn carrier(&self) -> PyResult<impl Transport + use<>> {
+    pub(crate) fn transport(&self) -> PyResult<impl Transport + use<>> {
         if std::mem::replace(&mut self.0.queues().is_attached, true) {
             let why = "the transport is in use: give each peer its own";
             return Err(PeerglassError::new_err(why));
