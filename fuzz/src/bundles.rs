@@ -5,7 +5,8 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Time};
 use peerglass_mail::endpoint::{Command, Endpoint, Event, Reply, Request};
-use peerglass_mail::{Config, Mail, Strangers, bundles, detached};
+use peerglass_mail::internal::{bundles, detached};
+use peerglass_mail::{Config, Mail, Strangers};
 use sha2::{Digest, Sha256};
 
 /// The input as a file, and as the body under a right checksum, which no mutation would guess. A

@@ -1,7 +1,7 @@
 //! Access tickets, and the control items that redeem them.
 
 use data_encoding::BASE64URL_NOPAD;
-use peerglass_mail::credits::{AccessTicket, Redemption};
+use peerglass_mail::internal::credits::{AccessTicket, Redemption};
 
 /// The input as a ticket's text, as its bytes, and as a control item. A ticket's body is decoded
 /// before its signature is checked.

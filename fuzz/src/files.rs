@@ -1,6 +1,7 @@
 //! The settings file.
 
 use peerglass_files::Settings;
+use peerglass_files::internal::SettingsExt;
 
 /// Every value that a file yields is read as the same value from another file.
 pub(crate) fn settings(bytes: &[u8]) {

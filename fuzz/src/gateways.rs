@@ -1,6 +1,6 @@
 //! Gateways.
 
-use peerglass_mail::gateways::reencode;
+use peerglass_mail::internal::gateways::reencode;
 
 /// A hello, a page of routes, or a forwarded frame.
 pub(crate) fn route(bytes: &[u8]) {

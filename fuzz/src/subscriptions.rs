@@ -1,5 +1,5 @@
 //! The control items that carry subscriptions.
 
 pub(crate) fn notice(bytes: &[u8]) {
-    peerglass_mail::subscriptions::check_decoder(bytes);
+    peerglass_mail::internal::subscriptions::check_decoder(bytes);
 }

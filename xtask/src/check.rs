@@ -6,6 +6,7 @@
 mod commands;
 mod dependencies;
 mod features;
+mod hidden;
 mod imports;
 pub(crate) mod layers;
 mod lengths;
@@ -74,6 +75,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("words", |_| words::check()),
     ("paths", |_| paths::check()),
     ("removals", |_| removals::check()),
+    ("hidden", |_| hidden::check()),
     ("links", |_| links::check()),
     ("commands", |_| commands::check()),
     ("python", |_| python::check(&["Linux"])),

@@ -57,6 +57,8 @@ mod files;
 pub mod grid;
 mod groups;
 mod index;
+#[doc(hidden)]
+pub mod internal;
 pub mod live;
 pub mod manifest;
 mod operations;

@@ -31,7 +31,7 @@ use peerglass_core::Peer;
 use peerglass_core::text::Decoder;
 use peerglass_trace::filter::Look;
 use peerglass_trace::follow::{self, Chain, Until};
-use peerglass_trace::internal::CORRECTIONS;
+use peerglass_trace::internal::{CORRECTIONS, WalkExt};
 use peerglass_trace::{Filter, Kind, Outline, Reader, Row, RunHeader, Walk, read};
 use thiserror::Error;
 

@@ -133,8 +133,7 @@ impl Recording {
 
     /// Names the filter that selects the records. It is written together with the state `finished`,
     /// so that a finished partial recording is never mistaken for a full one.
-    #[doc(hidden)]
-    pub fn mark_partial(&mut self, selection: String) {
+    pub(crate) fn mark_partial(&mut self, selection: String) {
         self.partial = Some(selection);
     }
 

@@ -7,6 +7,7 @@ use std::thread;
 
 use peerglass_trace::Filter;
 use peerglass_trace::filter::Look;
+use peerglass_trace::internal::ReplayErrorExt;
 use peerglass_trace::replay::{Builder, Replay, ReplayError, Selection, index};
 
 use crate::platform::HAS_THREADS;
@@ -51,9 +52,8 @@ impl Recorded {
 
     /// Returns whether the run is known to have too many messages for one replay, which takes much
     /// less time than building the replay until it fails.
-    #[doc(hidden)]
     #[must_use]
-    pub fn exceeds_replay(&self) -> bool {
+    pub(crate) fn exceeds_replay(&self) -> bool {
         let (Recorded::Run(run), Ok(filter)) = (self, "kind == sent".parse()) else {
             return false;
         };

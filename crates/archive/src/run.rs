@@ -96,8 +96,7 @@ impl Run {
     /// bytes. A query fails once `is_interrupted` returns true, and can be repeated.
     ///
     /// Its [`Run::dir`] is empty, and its [`Run::len`] is 0 until [`Run::known_len`] has a value.
-    #[doc(hidden)]
-    pub fn computed(
+    pub(crate) fn computed(
         header: RunHeader,
         capture: Capture,
         start: Start,
@@ -116,16 +115,14 @@ impl Run {
     }
 
     /// Whether its records are computed instead of stored.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_computed(&self) -> bool {
+    pub(crate) fn is_computed(&self) -> bool {
         self.computed.is_some()
     }
 
     /// Estimates the memory held for computed records, in bytes.
-    #[doc(hidden)]
     #[must_use]
-    pub fn memory(&self) -> u64 {
+    pub(crate) fn memory(&self) -> u64 {
         self.computed.as_ref().map_or(0, |it| it.memory())
     }
 
@@ -138,8 +135,7 @@ impl Run {
     }
 
     /// Returns the number of records, computing them first if needed.
-    #[doc(hidden)]
-    pub fn count_all(&self) -> Result<u64, ReadError> {
+    pub(crate) fn count_all(&self) -> Result<u64, ReadError> {
         let computed = self.computed.as_ref();
         computed.map_or(Ok(self.rows), |it| it.count())
     }

@@ -10,6 +10,7 @@ use parquet::arrow::arrow_reader::{
 };
 use peerglass_trace::Filter;
 use peerglass_trace::filter::{Bounds, Column, Expr, Place, Ranges};
+use peerglass_trace::internal::RangesExt;
 
 use crate::batch::Batch;
 use crate::error::ReadError;

@@ -70,8 +70,7 @@ impl Recorded {
     /// # Errors
     ///
     /// When the records cannot be read.
-    #[doc(hidden)]
-    pub fn index_blocks(&self, condition: &str) -> Result<BTreeSet<u64>, RecordedError> {
+    pub(crate) fn index_blocks(&self, condition: &str) -> Result<BTreeSet<u64>, RecordedError> {
         let blocks = format!("{condition} && kind == step && type == block");
         let mut found = BTreeSet::new();
         for row in self.rows(internal_filter(&blocks).as_ref())? {

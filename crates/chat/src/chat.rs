@@ -71,8 +71,7 @@ impl Chat {
 
     /// Adds `encrypt` and `decrypt` steps to the trace, whose field `plaintext` is a whole message.
     /// It is off by default, because steps may be recorded.
-    #[doc(hidden)]
-    pub fn reveal_plaintext(&mut self, is_on: bool) {
+    pub(crate) fn reveal_plaintext(&mut self, is_on: bool) {
         self.roster.reveals_plaintext = is_on;
     }
 

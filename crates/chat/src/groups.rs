@@ -45,9 +45,8 @@ impl Chat {
     }
 
     /// Returns the creator of the group `id`, which tells it from other groups of that name.
-    #[doc(hidden)]
     #[must_use]
-    pub fn group_creator(&self, id: &str) -> Option<&Who> {
+    pub(crate) fn group_creator(&self, id: &str) -> Option<&Who> {
         Some(&self.roster.groups().get(id)?.creator)
     }
 

@@ -69,6 +69,8 @@ pub mod history;
 pub mod hosts;
 mod inbox;
 mod interface;
+#[doc(hidden)]
+pub mod internal;
 pub mod keys;
 mod legacy;
 pub mod lines;

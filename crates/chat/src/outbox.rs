@@ -25,7 +25,8 @@ mod held;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::{Cx, Peer, Saved, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Cx, Peer, Saved, Time};
 
 use crate::Chat;
 use crate::files::Progress;

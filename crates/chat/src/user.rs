@@ -29,7 +29,7 @@ pub fn flaw_of_name(name: &str) -> Option<&'static str> {
         Some("`@`, `|`, `,` and `#` are reserved characters")
     } else if name.contains(|c: char| c.is_whitespace() || c.is_control()) {
         Some("it has a space in it: PROFILE NAME sets a name for people, with spaces")
-    } else if peerglass_core::redact::has_secret(name) {
+    } else if peerglass_core::internal::redact::has_secret(name) {
         Some("it has a password or a secret path, and other users would see it")
     } else {
         None

@@ -36,8 +36,8 @@ mod strategy;
 mod timeline;
 
 use crate::gap::Gap;
+use crate::internal::script::Cue;
 use crate::model::Model;
-use crate::script::Cue;
 use crate::search::{Aborted, Exploration, Limits};
 use crate::system::{Invariant, System};
 use conclusion::conclude;
@@ -101,7 +101,7 @@ pub(crate) fn probe<S: System>(
     let found = search(&mut runner, &mut |runner| {
         Ok(runner.totals.steps < STEPS && should_continue()?)
     });
-    system.forget();
+    system.hooks().forget();
     found
 }
 

@@ -68,11 +68,11 @@
 //! | `world`, `local` | the interned states and their transitions |
 //! | `timers` | the orders in which a peer's timers can fire |
 
-#[doc(hidden)]
-pub mod audit;
 pub mod gap;
 mod hasher;
 pub mod hunt;
+#[doc(hidden)]
+pub mod internal;
 mod local;
 mod model;
 pub mod native;
@@ -80,8 +80,6 @@ mod partition;
 pub mod path;
 mod row;
 mod sampler;
-#[doc(hidden)]
-pub mod script;
 pub mod search;
 pub mod system;
 mod timers;

@@ -95,8 +95,7 @@ impl<P: Protocol> Life<P> {
     }
 
     /// Runs a handler, and adds to `gaps` the inputs that it used besides its state and event.
-    #[doc(hidden)]
-    pub fn observe(
+    pub(crate) fn observe(
         &mut self,
         place: &Place<'_, P>,
         gaps: &mut Gaps,
@@ -138,8 +137,7 @@ impl<P: Protocol> Life<P> {
 
 impl<P: Protocol> Input<P> {
     /// Calls the handler for this input.
-    #[doc(hidden)]
-    pub fn apply(self, protocol: &mut P, disk: &Saved, cx: &mut Cx<'_, P>) {
+    pub(crate) fn apply(self, protocol: &mut P, disk: &Saved, cx: &mut Cx<'_, P>) {
         match self {
             Input::Start => protocol.start(cx),
             Input::Return(fresh) => match P::restore(disk, cx) {

@@ -1,6 +1,6 @@
 //! [`Moment`]: one event of a run that the checker found.
 
-use crate::script::Act;
+use crate::internal::script::Act;
 use crate::system::{InjectedFault, System};
 
 /// The partition changes and waits in a run, each with the number of events that precede it.

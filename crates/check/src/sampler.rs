@@ -1,4 +1,4 @@
-//! [`Sampler`]: chooses the passing runs for an [`Auditor`](crate::audit::Auditor).
+//! [`Sampler`]: chooses the passing runs for an [`Auditor`](crate::internal::audit::Auditor).
 //!
 //! A run is worth auditing if it has a handler call that no audited run has. A handler may also
 //! depend on earlier calls through something other than its state, so half of the budget is open
@@ -39,7 +39,7 @@ impl Sampler {
 
     /// Audits a passing run, or the beginning of a long one, if it is new and `budget` allows.
     pub(crate) fn offer<S: System>(&mut self, world: &World<'_, S>, log: &[Taken], budget: u64) {
-        if world.system.auditor().is_none() || !self.is_within(budget) {
+        if world.system.hooks().auditor().is_none() || !self.is_within(budget) {
             return;
         }
         let log = &log[..log.len().min(budget as usize / 4)];

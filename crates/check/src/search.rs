@@ -310,7 +310,7 @@ impl<S: System> Search<'_, '_, S> {
 
     /// Ends the round if `why` is an interrupt, so that the search can report its coverage.
     fn interrupted(&mut self, why: S::Error) -> Result<End, S::Error> {
-        if !self.world.system.is_interrupt(&why) {
+        if !self.world.system.hooks().is_interrupt(&why) {
             return Err(why);
         }
         self.world.gaps.insert(Gap::Interrupted);

@@ -6,8 +6,8 @@ use core::fmt::Debug;
 use core::hash::Hash;
 use core::time::Duration;
 
-use crate::audit::Auditor;
 use crate::gap::Gaps;
+use crate::internal::hooks::{Hooks, NoHooks};
 
 // Released names.
 pub use {InjectedFault as Surprise, Invariant as Law};
@@ -108,15 +108,10 @@ pub trait System {
         }])
     }
 
-    /// Fails if a peer has answered a request that was not made. `asked` returns the number of
-    /// requests that a peer's application has made, which another peer's handler cannot know.
+    /// Returns the system's hooks into the search.
     #[doc(hidden)]
-    fn check_answers(
-        &self,
-        _peers: &[View<'_, Self>],
-        _asked: &dyn Fn(usize) -> usize,
-    ) -> Result<(), Self::Error> {
-        Ok(())
+    fn hooks(&self) -> &dyn Hooks<Self> {
+        &NoHooks
     }
 
     /// Returns an event that `peer` emits on receiving the request with index `ask`, before the
@@ -129,56 +124,6 @@ pub trait System {
         _ask: usize,
         _told: &mut dyn Iterator<Item = &Self::Told>,
     ) -> Option<Self::Told> {
-        None
-    }
-
-    /// Returns whether `error` asks the search to stop, as Ctrl-C does. The search then reports
-    /// [`Gap::Interrupted`](crate::Gap::Interrupted) instead of the error.
-    #[doc(hidden)]
-    fn is_interrupt(&self, _error: &Self::Error) -> bool {
-        false
-    }
-
-    /// Signals that the states passed to invariants are being freed. Clear any cache that is keyed
-    /// by their memory addresses.
-    #[doc(hidden)]
-    fn forget(&self) {}
-
-    /// Returns whether states can be compared by value. Otherwise a state is identified by the
-    /// events that led to it. The random search then calls no handler speculatively.
-    #[doc(hidden)]
-    fn has_comparable_states(&self) -> bool {
-        true
-    }
-
-    /// Resets the invariants before a random run, and returns whether they are stateful. Stateful
-    /// invariants see every state of the run, in order.
-    #[doc(hidden)]
-    fn reset_invariants(&self) -> Result<bool, Self::Error> {
-        Ok(false)
-    }
-
-    /// Returns whether a random search has time to continue a long run.
-    #[doc(hidden)]
-    fn has_time_left(&self) -> Result<bool, Self::Error> {
-        Ok(true)
-    }
-
-    /// Returns the text by which a saved counterexample names a message.
-    #[doc(hidden)]
-    fn message_text(&self, message: &Self::Message) -> String {
-        format!("{message:?}")
-    }
-
-    /// Returns the text by which a saved counterexample names a timer.
-    #[doc(hidden)]
-    fn timer_text(&self, timer: &Self::Timer) -> String {
-        format!("{timer:?}")
-    }
-
-    /// Returns the auditor of a system whose handlers or invariants may be impure.
-    #[doc(hidden)]
-    fn auditor(&self) -> Option<&dyn Auditor<Self>> {
         None
     }
 

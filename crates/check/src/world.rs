@@ -308,7 +308,7 @@ impl<'s, S: System> World<'s, S> {
     ) -> Result<Option<String>, S::Error> {
         let views = self.views(row);
         let asked = |peer: usize| self.local(row.peers[peer]).asked;
-        self.system.check_answers(&views, &asked)?;
+        self.system.hooks().check_answers(&views, &asked)?;
         always(&views)
     }
 

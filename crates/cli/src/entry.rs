@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
+use peerglass_core::internal::redact;
 use peerglass_core::plain::{is_obeyed, lines, one_line};
-use peerglass_core::redact;
-use peerglass_files::internal::Collection;
+use peerglass_files::internal::{Collection, ErrorExt};
 
 use crate::failure::{Code, Failure};
 use crate::invocation::{self, Host};

@@ -7,7 +7,7 @@
 use std::fmt::Display;
 use std::path::Path;
 
-pub(crate) use peerglass_core::escape::word;
+pub(crate) use peerglass_core::internal::escape::word;
 use peerglass_core::plain::is_obeyed;
 pub(crate) use peerglass_files::internal::Hint;
 
@@ -22,7 +22,7 @@ pub(crate) fn get(ticket: &str, path: &Path) -> Hint {
     // PowerShell before 7.3 lets a double quote end an argument, however it is written. Neither a
     // valid ticket nor a file name on Windows has one.
     let ticket = ticket.replace(|c| cfg!(windows) && c == '"', "_");
-    let name = peerglass_store::storable_name(&local_name(path));
+    let name = peerglass_store::internal::storable_name(&local_name(path));
     Hint::new("get").arg(ticket).flag("-o", name)
 }
 

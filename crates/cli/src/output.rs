@@ -20,9 +20,9 @@ use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget};
+use peerglass_core::internal::redact;
 use peerglass_core::plain::{is_obeyed, lines, one_line};
-use peerglass_core::redact;
-use peerglass_files::internal::Reporter;
+use peerglass_files::internal::{ErrorExt, FilesExt, Reporter};
 pub(crate) use peerglass_files::internal::{count, name};
 use peerglass_files::{Files, Message, Stage};
 use serde::Serialize;

@@ -1,6 +1,7 @@
 //! Tells the user who can reach a share, and which bootstrap peers failed.
 
 use peerglass_core::plain::one_line;
+use peerglass_node::internal::NodeExt;
 use peerglass_node::scope::ip_of;
 use peerglass_node::way::is_relayed;
 use peerglass_node::{Node, Reach, Ticket};

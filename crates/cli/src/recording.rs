@@ -133,7 +133,9 @@ impl Recorded {
     /// Refuses a time outside the window of a partial run.
     pub(crate) fn check_time(&self, at: Time) -> Result<(), Failure> {
         match self {
-            Recorded::Stored(stored) => peerglass_runs::check_recorded(stored, at).map_err(of_run),
+            Recorded::Stored(stored) => {
+                peerglass_runs::internal::check_recorded(stored, at).map_err(of_run)
+            }
             Recorded::Live(_) => Ok(()),
         }
     }

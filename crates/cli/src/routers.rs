@@ -9,6 +9,7 @@ use clap::Args;
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
 use peerglass_files::internal::{self, Quota};
+use peerglass_node::internal::NodeExt;
 use peerglass_node::way::relay_of;
 use peerglass_node::{Forwarding, Invitation, Node, RelayProblem, Ticket};
 

@@ -9,7 +9,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_files::internal::{Connectivity, Hooks, Observer, Pending, Server};
+use peerglass_files::internal::{
+    Connectivity, FilesExt, Hooks, Observer, OptionsExt, Pending, Server,
+};
 use peerglass_files::{Files, Options};
 use peerglass_node::{Network, Node};
 use tokio::sync::Mutex;

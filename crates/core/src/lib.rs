@@ -55,36 +55,21 @@
 //! | [`mod@prefetch`] | cache prefetch hints |
 
 // Hidden modules are shared by the crates of this workspace, and not part of the stable API.
-#[doc(hidden)]
-pub mod backoff;
 pub mod codec;
 pub mod context;
 pub mod describe;
 pub mod effect;
 #[doc(hidden)]
-pub mod escape;
-#[doc(hidden)]
 pub mod internal;
 pub mod key;
 pub mod layout;
 pub mod message;
-#[cfg(feature = "_noise")]
-#[doc(hidden)]
-pub mod noise;
-#[doc(hidden)]
-pub mod pasted;
 pub mod plain;
 pub mod prefetch;
 pub mod protocol;
-#[doc(hidden)]
-pub mod quantity;
-#[doc(hidden)]
-pub mod redact;
 pub mod rng;
 pub mod saved;
 pub mod show;
-#[doc(hidden)]
-pub mod stored_text;
 pub mod text;
 pub mod time;
 pub mod value;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use peerglass_core::plain::one_line;
 use peerglass_node::codes::Code as ShortCode;
+use peerglass_node::internal::{CodesExt, NodeExt};
 use peerglass_node::reports::PeerId;
 use peerglass_node::{Codes, Node, PeerInfo, Way};
 use tokio::sync::OnceCell;

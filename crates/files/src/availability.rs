@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Node, PeerInfo};
 use peerglass_store::Cid;
 use serde::Serialize;

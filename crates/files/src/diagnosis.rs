@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use peerglass_core::plain::one_line;
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Attempt, GetError, Node, Outcome, Reach, Role};
 use peerglass_transfer::FetchError;
 

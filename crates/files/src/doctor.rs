@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
+use peerglass_node::internal::NodeExt;
 use peerglass_node::reach::HostPort;
 use peerglass_node::reports::PeerId;
 use peerglass_node::scope::{ip_of, is_global};

@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use std::process::ExitCode;
 
 use peerglass_archive::RecordedError;
+use peerglass_core::internal::redact;
 use peerglass_core::plain::{lines, one_line};
-use peerglass_core::redact;
 use peerglass_trace::FilterError;
 
 /// An operation that failed. The text names the operation, the cause and, where there is one, the
@@ -80,8 +80,7 @@ impl Error {
         }
     }
 
-    #[doc(hidden)]
-    pub fn code(&self) -> Code {
+    pub(crate) fn code(&self) -> Code {
         self.code
     }
 
@@ -107,8 +106,7 @@ impl Error {
     }
 
     /// Returns the text in one line, for use inside another message.
-    #[doc(hidden)]
-    pub fn in_one_line(&self) -> String {
+    pub(crate) fn in_one_line(&self) -> String {
         self.to_string().replace("\n  ", ", ")
     }
 }

@@ -115,15 +115,13 @@ impl Files {
     /// Returns a handle that neither creates nor locks the `named` or the default directory. Each
     /// operation opens the store, or asks the process that has it. A relative path stays relative,
     /// as messages quote it.
-    #[doc(hidden)]
-    pub fn for_command(named: Option<&Path>, reporter: Reporter) -> Result<Self, Error> {
+    pub(crate) fn for_command(named: Option<&Path>, reporter: Reporter) -> Result<Self, Error> {
         let dir = DataDir::new(named, reporter)?;
         Ok(Self::new(dir, Options::new(), None, Mode::Command))
     }
 
     /// Sets how a command's handle starts nodes.
-    #[doc(hidden)]
-    pub fn with_nodes(self, options: Options, hooks: Arc<dyn Hooks>) -> Self {
+    pub(crate) fn with_nodes(self, options: Options, hooks: Arc<dyn Hooks>) -> Self {
         Self::new(self.dir, options, Some(hooks), self.mode)
     }
 

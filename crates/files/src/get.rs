@@ -21,8 +21,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use peerglass_node::internal::{Available, NodeExt};
 use peerglass_node::reports::{Claim, Reply, Reporting, Stage as Outcome};
-use peerglass_node::{Available, Get, GetError, Node};
+use peerglass_node::{Get, GetError, Node};
 use peerglass_store::cid::RAW;
 use peerglass_store::download::Scope;
 use peerglass_store::export::Found;

@@ -8,7 +8,7 @@
 use std::ffi::OsStr;
 use std::fmt::{self, Display};
 
-use peerglass_core::escape::word;
+use peerglass_core::internal::escape::word;
 
 /// A command line with quoted arguments.
 #[derive(Debug)]

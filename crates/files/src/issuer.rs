@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use peerglass_node::codes::{Code, Event};
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Codes, Node, RunError};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{OnceCell, broadcast, watch};

@@ -2,7 +2,7 @@
 //! network.
 
 use peerglass_node::Node;
-use peerglass_node::firewall::REMEDY;
+use peerglass_node::internal::firewall::REMEDY;
 
 use crate::report::Reporter;
 

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Multiaddr, Node, Options, StartError};
 use peerglass_store::disk::RootKind;
 use peerglass_store::{DiskStore, OpenError};

@@ -209,9 +209,8 @@ impl Options {
     }
 
     /// Sets rate limits that override those of the settings.
-    #[doc(hidden)]
     #[must_use]
-    pub fn limits(mut self, limits: RateLimits) -> Self {
+    pub(crate) fn limits(mut self, limits: RateLimits) -> Self {
         self.explicit.limits = limits;
         self
     }
@@ -240,8 +239,7 @@ impl Options {
     }
 
     /// Returns the network and the peers that the options and the settings select.
-    #[doc(hidden)]
-    pub fn connectivity(&self) -> Connectivity {
+    pub(crate) fn connectivity(&self) -> Connectivity {
         match &self.from_file {
             Some(from_file) => self.explicit.over(from_file),
             None if self.explicit.anywhere == Some(true) => self.explicit.over(&Values::default()),

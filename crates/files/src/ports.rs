@@ -10,8 +10,9 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use futures::future::join_all;
-use peerglass_node::interfaces::{best_on_lan, everywhere, ipv4_networks};
-use peerglass_node::{Multiaddr, blocking, firewall};
+use peerglass_node::internal::firewall;
+use peerglass_node::internal::interfaces::{best_on_lan, everywhere, ipv4_networks};
+use peerglass_node::{Multiaddr, blocking};
 
 use crate::report::Reporter;
 

@@ -13,7 +13,7 @@ use std::io;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use peerglass_store::Lock;
+use peerglass_store::internal::Lock;
 use tempfile::TempDir;
 
 /// The name prefix of these directories.

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Network, Node};
 use peerglass_store::Cid;
 use serde_json::Value;

@@ -10,7 +10,8 @@
 
 use std::path::PathBuf;
 
-use peerglass_core::{Key, pasted};
+use peerglass_core::Key;
+use peerglass_core::internal::pasted;
 use peerglass_node::{Node, PeerInfo, Ticket, ticket};
 use peerglass_store::{Cid, parse_cid};
 
@@ -82,7 +83,7 @@ impl Source {
     pub(crate) fn name(&self) -> PathBuf {
         match self.path.rsplit('/').next() {
             None | Some("" | "." | "..") => self.root.to_string().into(),
-            Some(name) => peerglass_store::storable_name(name).into(),
+            Some(name) => peerglass_store::internal::storable_name(name).into(),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use peerglass_core::plain::one_line;
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Forwarding, Node, Notice, Way};
 use peerglass_store::disk::{Root, RootKind};
 use serde::{Deserialize, Serialize};

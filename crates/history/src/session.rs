@@ -7,7 +7,7 @@
 
 use std::collections::HashMap;
 
-use peerglass_core::stored_text::Impossible;
+use peerglass_core::internal::stored_text::Impossible;
 use serde_json::Value;
 
 use crate::checker::Budget;

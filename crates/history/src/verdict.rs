@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use peerglass_core::stored_text::Impossible;
+use peerglass_core::internal::stored_text::Impossible;
 use serde::Serialize;
 use serde_json::Value;
 

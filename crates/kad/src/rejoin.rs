@@ -12,7 +12,8 @@
 //!
 //! The isolation ends when a join gets a response.
 
-use peerglass_core::{Cx, Peer, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Cx, Peer};
 
 use crate::Target;
 use crate::kad::Kad;

@@ -36,7 +36,8 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use peerglass_core::{Cx, Distance, Key, Peer, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Cx, Distance, Key, Peer, Time};
 
 use crate::event::{Event, Outcome, Timer};
 use crate::kad::Kad;

@@ -39,9 +39,8 @@ impl<P: Protocol<Command: Clone> + Clone, H: Clone> Checkpoints<P, H> {
     }
 
     /// Sets the bytes that each emitted event adds to a peer, for the memory estimate.
-    #[doc(hidden)]
     #[must_use]
-    pub fn with_bytes_per_event(self, bytes_per_event: u64) -> Self {
+    pub(crate) fn with_bytes_per_event(self, bytes_per_event: u64) -> Self {
         Self {
             bytes_per_event,
             ..self

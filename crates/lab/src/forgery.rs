@@ -1,6 +1,7 @@
 //! Byzantine behaviours that depend on the protocol: a [`Forgery`] as an [`Adversary`].
 
 use peerglass_core::{Effect, Peer, Protocol, Rng};
+use peerglass_sim::internal::AlteredExt;
 use peerglass_sim::{Adversary, Altered};
 
 use crate::scenario::{Behaviour, Lie};

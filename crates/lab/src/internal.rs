@@ -4,12 +4,16 @@
 
 use std::sync::Arc;
 
+use peerglass_core::{Peer, Protocol, expose};
+
+use crate::checkpoints::Checkpoints;
+use crate::scenario::Scenario;
+
 pub use crate::hunt::external::hunt_externally;
 pub use crate::hunt::invariant_names;
 pub use crate::network::{set_link_latencies, stream_threshold};
 pub use crate::outcomes::{Outcomes, Receipt, Route};
-use crate::scenario::Scenario;
-pub use crate::search::counterexample::{described_sends, has_diverged};
+pub use crate::search::counterexample::has_diverged;
 pub use crate::search::external::{DescribedPeer, ExternalInvariants};
 
 /// Makes a model check of `scenario`, and a run of its `[[order]]`, evaluate `laws` too.
@@ -23,4 +27,20 @@ pub fn set_external_laws(scenario: &mut Scenario, invariants: Arc<dyn ExternalIn
 #[must_use]
 pub fn source_text(scenario: &Scenario) -> &str {
     &scenario.origin.text
+}
+
+expose! {
+    pub trait CheckpointsExt<P, H> for Checkpoints<P, H>
+    where [P: Protocol<Command: Clone> + Clone, H: Clone]
+    {
+        #[must_use]
+        fn with_bytes_per_event(self, bytes_per_event: u64) -> Checkpoints<P, H>;
+    }
+}
+
+expose! {
+    pub trait ScenarioExt for Scenario {
+        #[must_use]
+        fn members(&self, group: &str, seed: u64) -> Option<Vec<Peer>>;
+    }
 }

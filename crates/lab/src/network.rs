@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use peerglass_core::Peer;
+use peerglass_sim::internal::MatrixExt;
 use peerglass_sim::network::{Geographic, LastMile, Matrix, Places, Plane, Rows};
 use peerglass_sim::{
     Access, Impairment, Jitter, Latency, Link, Loss, NatKind, Network, SetupError, Spread,

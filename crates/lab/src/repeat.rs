@@ -22,6 +22,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use peerglass_core::{Peer, Protocol, Time};
+use peerglass_sim::internal::{RecordedSimulationExt, SimulationExt, WatchedSimulationExt};
 use peerglass_sim::{Stats, Watch};
 use peerglass_trace::internal::OperationTimes;
 use peerglass_trace::journal::Focus;

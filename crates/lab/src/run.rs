@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::{Peer, Protocol, Time};
+use peerglass_sim::internal::SimulationExt;
 use peerglass_sim::{ControlError, Host, Limits, Simulation, Start, Stats};
 use peerglass_stack::Tag;
 use peerglass_trace::{Recorder, Totals};

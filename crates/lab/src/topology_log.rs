@@ -10,7 +10,7 @@
 //! index blocks, which only link others, add no edge.
 
 use peerglass_core::{Peer, Time};
-use peerglass_trace::internal::corrected;
+use peerglass_trace::internal::{TopologyExt, corrected};
 use peerglass_trace::topology::{Topology, is_index_block};
 use peerglass_trace::{Kind, Record, View, What};
 

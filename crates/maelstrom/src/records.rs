@@ -9,8 +9,8 @@ use std::path::Path;
 
 use peerglass_archive::Recording;
 use peerglass_core::describe::Step;
+use peerglass_core::internal::stored_text::LinkText;
 use peerglass_core::show::STATE;
-use peerglass_core::stored_text::LinkText;
 use peerglass_core::{Fields, Peer, Time};
 use peerglass_record::{Capture, Described, DropCause, Ranges, Record, Recorder, RunHeader, What};
 use peerglass_trace::replay::{Builder, LAW_BROKEN, Selection};

@@ -16,7 +16,7 @@ use core::str::FromStr;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
-use peerglass_core::pasted;
+use peerglass_core::internal::pasted;
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_field};
 use thiserror::Error;
 

@@ -115,9 +115,8 @@ impl Config {
     }
 
     /// Returns the size above which a message is refused as too long.
-    #[doc(hidden)]
     #[must_use]
-    pub fn max_message(&self) -> usize {
+    pub(crate) fn max_message(&self) -> usize {
         // A small `room` by itself is reported as a full outbox.
         match self.longest > DEFAULT_MAX_SIZE {
             true => self.max_payload().min(self.room),

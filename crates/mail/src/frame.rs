@@ -146,8 +146,7 @@ impl Frame {
     }
 
     /// Like [`Self::decode`], without copying the bytes of a long frame.
-    #[doc(hidden)]
-    pub fn decode_shared(body: &Bytes) -> Result<Self, WireError> {
+    pub(crate) fn decode_shared(body: &Bytes) -> Result<Self, WireError> {
         Self::read(body, |part| slice_or_copy(body, part))
     }
 

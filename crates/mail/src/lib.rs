@@ -106,30 +106,26 @@
 //! | | `paths`, `congestion`, `send_window` | path selection; the window of a path, and what waits for it |
 //! | | `ledger`, `calendar` | token buckets; timestamps that survive clock corrections |
 
-#[doc(hidden)]
-pub mod bundles;
+mod bundles;
 mod calendar;
 pub mod card;
 mod config;
 mod congestion;
-#[doc(hidden)]
-pub mod credits;
-#[doc(hidden)]
-pub mod detached;
-#[doc(hidden)]
-pub mod dialling;
+mod credits;
+mod detached;
+mod dialling;
 #[doc(hidden)]
 pub mod endpoint;
 mod envelope;
 mod flight;
-#[doc(hidden)]
-pub mod flow;
+mod flow;
 pub mod frame;
-#[doc(hidden)]
-pub mod gateways;
+mod gateways;
 mod group;
 mod headers;
 mod interface;
+#[doc(hidden)]
+pub mod internal;
 mod keys;
 mod labels;
 mod layer;
@@ -139,8 +135,7 @@ mod member;
 mod outbox;
 #[doc(hidden)]
 pub mod pacing;
-#[doc(hidden)]
-pub mod paging;
+mod paging;
 mod paths;
 mod reassembly;
 mod released;
@@ -149,8 +144,7 @@ mod seal;
 mod send_window;
 #[doc(hidden)]
 pub mod services;
-#[doc(hidden)]
-pub mod subscriptions;
+mod subscriptions;
 
 pub use card::{Card, CardError, Hint};
 pub use config::{Config, Places, Strangers, Tier, TransportInfo};

@@ -161,17 +161,15 @@ impl Mail {
 
     /// Returns whether losing `save`, and all later ones, can only lose or repeat messages. A
     /// driver that flushes periodically must write every other save before its effects.
-    #[doc(hidden)]
     #[must_use]
-    pub fn concerns_only_messages(save: &Save) -> bool {
+    pub(crate) fn concerns_only_messages(save: &Save) -> bool {
         Self::MESSAGE_ROWS.contains(&&*save.name.words)
     }
 
     /// Returns whether `save` only removes a finished message from the outbox. No effect depends on
     /// that: if it is lost, the receiver discards one more copy.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_cleanup(save: &Save) -> bool {
+    pub(crate) fn is_cleanup(save: &Save) -> bool {
         [Outbox::ROW, Bodies::ROW].contains(&&*save.name.words) && save.value.is_none()
     }
 

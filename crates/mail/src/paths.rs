@@ -16,7 +16,8 @@
 
 use core::time::Duration;
 
-use peerglass_core::{Peer, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Peer, Time};
 
 use crate::config::Config;
 

@@ -33,7 +33,8 @@ use core::fmt;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use peerglass_core::{Key, noise};
+use peerglass_core::Key;
+use peerglass_core::internal::noise;
 use snow::{Builder, StatelessTransportState};
 
 use crate::keys::{KeyRing, PublicKey, Secret};

@@ -10,7 +10,8 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use peerglass_core::{Cx, Saved, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Cx, Saved, Time};
 
 use crate::clock::millis;
 use crate::couriers::Deposit;

@@ -73,7 +73,7 @@ impl FromStr for PublicKey {
     type Err = KeyError;
 
     fn from_str(text: &str) -> Result<Self, KeyError> {
-        let key = from_base32(&peerglass_core::pasted::trim(text));
+        let key = from_base32(&peerglass_core::internal::pasted::trim(text));
         let key = key.and_then(|bytes| VerifyingKey::from_bytes(&bytes).ok());
         key.filter(|key| !key.is_weak()).map(Self).ok_or(KeyError)
     }

@@ -20,8 +20,8 @@ use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-pub use peerglass_mail::bundles::{Exported, Imported, InvalidBundle, MAX_BUNDLE};
-use peerglass_mail::bundles::{Reply, Request};
+pub use peerglass_mail::internal::bundles::{Exported, Imported, InvalidBundle, MAX_BUNDLE};
+use peerglass_mail::internal::bundles::{Reply, Request};
 use peerglass_mail::{PublicKey, endpoint};
 use thiserror::Error;
 

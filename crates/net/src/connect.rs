@@ -20,9 +20,9 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
+use peerglass_core::internal::redact;
 use peerglass_core::plain::one_line;
-use peerglass_core::redact;
-use peerglass_mail::dialling::{Failure, Reply, Request};
+use peerglass_mail::internal::dialling::{Failure, Reply, Request};
 use peerglass_mail::{Card, Hint, PublicKey, TransportInfo, endpoint};
 use thiserror::Error;
 

@@ -23,10 +23,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use peerglass_mail::PublicKey;
-pub use peerglass_mail::credits::{AccessTicket, Allowance, CALLS, FORWARDED, HELD, InvalidTicket};
-use peerglass_mail::credits::{Reply, Request};
-use peerglass_mail::endpoint;
+pub use peerglass_mail::internal::credits::{
+    AccessTicket, Allowance, CALLS, FORWARDED, HELD, InvalidTicket,
+};
+use peerglass_mail::internal::credits::{Reply, Request};
+use peerglass_mail::{PublicKey, endpoint};
 use thiserror::Error;
 
 use crate::error::SettingsError;

@@ -16,8 +16,8 @@
 //! ```
 
 use bytes::Bytes;
-pub use peerglass_mail::detached::{Decrypted, InvalidData, MAX_DATA};
-use peerglass_mail::detached::{Reply, Request, verify};
+pub use peerglass_mail::internal::detached::{Decrypted, InvalidData, MAX_DATA};
+use peerglass_mail::internal::detached::{Reply, Request, verify};
 use peerglass_mail::{PublicKey, endpoint};
 use thiserror::Error;
 

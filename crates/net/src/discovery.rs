@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 
 use futures::future::{Either, select};
 use peerglass_mail::Card;
-use peerglass_mail::dialling::Request;
+use peerglass_mail::internal::dialling::Request;
 
 use crate::connect::{ConnectError, ErrorKind, Target};
 use crate::net::Net;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use peerglass_mail::endpoint::{self, Headers, Priority, Reply, Request, Tag};
-use peerglass_mail::flow::{self, Outgoing};
-use peerglass_mail::subscriptions;
+use peerglass_mail::internal::flow::{self, Outgoing};
+use peerglass_mail::internal::subscriptions;
 use peerglass_mail::{Card, Command, Contact, Event, Id, PublicKey, State, Unanswered, Unsent};
 use tokio::sync::{mpsc, oneshot, watch};
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use peerglass_core::redact;
+use peerglass_core::internal::redact;
 use peerglass_store::SavedError;
 use thiserror::Error;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use peerglass_core::Time;
+use peerglass_core::internal::redact;
 use peerglass_core::plain::one_line;
-use peerglass_core::redact;
 use peerglass_mail::{Contact, Path, PublicKey};
 use thiserror::Error;
 

@@ -24,9 +24,9 @@
 
 use peerglass_mail::PublicKey;
 use peerglass_mail::endpoint::{Reply, Request};
-use peerglass_mail::gateways as layer;
+use peerglass_mail::internal::gateways as layer;
 #[doc(inline)]
-pub use peerglass_mail::gateways::{Allow, Federation, FederationError, MAX_HOPS, Route};
+pub use peerglass_mail::internal::gateways::{Allow, Federation, FederationError, MAX_HOPS, Route};
 use serde::Deserialize;
 use thiserror::Error;
 
@@ -177,7 +177,7 @@ impl AllowKeys {
 
 fn keys(name: &str, texts: &[String]) -> Result<Vec<PublicKey>, SettingsError> {
     let key = |text: &String| {
-        PublicKey::parse(&peerglass_core::pasted::trim(text))
+        PublicKey::parse(&peerglass_core::internal::pasted::trim(text))
             .ok_or_else(|| invalid_value(name, text, "a peer's key, as `key` shows it"))
     };
     texts.iter().map(key).collect()

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use peerglass_core::{Cx, Peer, PeerKeys, Protocol, Rng, Saved, Time};
-use peerglass_mail::paging::Rows;
+use peerglass_mail::internal::paging::Rows;
 use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};

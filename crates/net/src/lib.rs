@@ -91,6 +91,8 @@ mod failure;
 pub mod gateways;
 mod handles;
 mod host;
+#[doc(hidden)]
+pub mod internal;
 mod log;
 pub mod mesh;
 mod message;

@@ -9,9 +9,9 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-use peerglass_core::redact;
+use peerglass_core::internal::redact;
 use peerglass_mail::endpoint::{self, Command, Event};
-use peerglass_mail::subscriptions::{Reply, Request};
+use peerglass_mail::internal::subscriptions::{Reply, Request};
 use peerglass_record::json::put_record;
 use peerglass_record::{Capture, Record, Recorder};
 

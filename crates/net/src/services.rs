@@ -31,6 +31,7 @@ use futures::FutureExt;
 use futures::future::{Either, select};
 use peerglass_mail::Id;
 use peerglass_mail::endpoint::{self, Headers};
+use peerglass_mail::internal::ServiceErrorExt;
 pub use peerglass_mail::services::{
     Change, CircuitBreaker, Provider, Query, Retry, Service, ServiceError, ServiceErrorKind,
 };
@@ -125,8 +126,7 @@ impl Net {
     }
 
     /// As [`Net::call_with`], with the id of the last attempt, for the logs of the Python package.
-    #[doc(hidden)]
-    pub async fn call_with_id(
+    pub(crate) async fn call_with_id(
         &self,
         query: &Query,
         argument: Payload,
@@ -216,8 +216,7 @@ impl Server {
     }
 
     /// Waits until there is a call, without taking it. False: the peer has stopped.
-    #[doc(hidden)]
-    pub async fn readable(&mut self) -> bool {
+    pub(crate) async fn readable(&mut self) -> bool {
         loop {
             let reply = match unconstrained(self.replies.next()).now_or_never() {
                 Some(reply) => reply,

@@ -14,9 +14,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use peerglass_core::redact;
+use peerglass_core::internal::redact;
 use peerglass_mail::endpoint::{Endpoint, Request};
-use peerglass_mail::{Card, Config, Strangers, dialling};
+use peerglass_mail::internal::dialling;
+use peerglass_mail::{Card, Config, Strangers};
 use peerglass_node::{Node, Options};
 use peerglass_record::{Off, Tee};
 use tokio::sync::{mpsc, watch};
@@ -141,9 +142,8 @@ impl Settings {
     }
 
     /// Notes that a custom transport failed to start. That is an error, except in hybrid mode.
-    #[doc(hidden)]
     #[must_use]
-    pub fn failed_carrier(mut self, name: String, why: String) -> Self {
+    pub(crate) fn failed_carrier(mut self, name: String, why: String) -> Self {
         self.transports.failed.push((name, why));
         self
     }
@@ -372,16 +372,14 @@ impl Settings {
     }
 
     /// Returns whether the mode is [`Mode::Anonymous`], for which a chat uses another identity.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_anonymous(&self) -> bool {
+    pub(crate) fn is_anonymous(&self) -> bool {
         self.transports.mode == Some(Mode::Anonymous)
     }
 
     /// Returns the files that the peer and its built-in transports may lock.
-    #[doc(hidden)]
     #[must_use]
-    pub fn databases(&self) -> Vec<PathBuf> {
+    pub(crate) fn databases(&self) -> Vec<PathBuf> {
         let node = self.transports.libp2p.folder(&self.file);
         vec![
             self.file.clone(),
@@ -394,16 +392,14 @@ impl Settings {
     }
 
     /// Returns whether the peer is a covert listener, or the user of one.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_covert(&self) -> bool {
+    pub(crate) fn is_covert(&self) -> bool {
         self.transports.websocket.is_covert()
     }
 
     /// Returns the names of the built-in transports that a chat starts with these settings.
-    #[doc(hidden)]
     #[must_use]
-    pub fn chat_transports(&self) -> Vec<String> {
+    pub(crate) fn chat_transports(&self) -> Vec<String> {
         match self.is_unspecified() {
             true => CHAT_DEFAULTS.map(str::to_owned).into(),
             false => self.transports.selected(),

@@ -26,8 +26,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use peerglass_mail::endpoint::{self, Headers, Tag};
-use peerglass_mail::subscriptions::{Delivery, Publish, Reply, Request};
-pub use peerglass_mail::subscriptions::{Subscribe, TopicError, TopicErrorKind};
+use peerglass_mail::internal::TopicErrorExt;
+use peerglass_mail::internal::subscriptions::{Delivery, Publish, Reply, Request};
+pub use peerglass_mail::internal::subscriptions::{Subscribe, TopicError, TopicErrorKind};
 use peerglass_mail::{Command, Event, Letter};
 use tokio::sync::{Mutex, MutexGuard};
 

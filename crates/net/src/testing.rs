@@ -32,7 +32,7 @@ use std::ops::Range;
 use std::panic::{AssertUnwindSafe, Location, catch_unwind, resume_unwind};
 use std::time::Duration;
 
-use peerglass_core::backoff;
+use peerglass_core::internal::backoff;
 
 pub use peerglass_trace::replay::{Replay, Selection};
 

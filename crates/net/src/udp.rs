@@ -151,7 +151,7 @@ pub(crate) fn interface_checks() -> Interval {
 
 /// Returns this machine's addresses that have a broadcast address, or loopback if there are none.
 pub(crate) fn interfaces() -> io::Result<Vec<Interface>> {
-    let all = peerglass_node::interfaces::ipv4_networks()?;
+    let all = peerglass_node::internal::interfaces::ipv4_networks()?;
     let usable = all.into_iter().filter(|(ip, _)| !ip.is_loopback());
     let mut found = Vec::from_iter(usable.filter_map(|(ip, mask)| Interface::new(ip, mask)));
     found.sort_unstable();

@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use libp2p::Multiaddr;
-use peerglass_core::backoff;
+use peerglass_core::internal::backoff;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 

@@ -38,8 +38,7 @@ impl Node {
     /// Returns by how many seconds this machine's clock is ahead of the relays that it is connected
     /// to. A relay may grant other durations, so at least two must answer, and the offset of the
     /// smallest magnitude is returned.
-    #[doc(hidden)]
-    pub async fn clock_offset(&self) -> Option<i64> {
+    pub(crate) async fn clock_offset(&self) -> Option<i64> {
         let status = self.status().await.ok()?;
         let relays = status.reachable_at.iter().filter_map(relay_of);
         let mut peers = Vec::from_iter(relays.map(|(id, _)| id));

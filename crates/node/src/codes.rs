@@ -36,9 +36,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use peerglass_core::backoff;
+use peerglass_core::internal::backoff;
 use peerglass_offers::code::{MOST_WORDS, WORDS};
 use peerglass_offers::handover::{Command, Handover, Seed, Wire};
+use peerglass_offers::internal::CodeExt;
 use peerglass_store::{Cid, HashKind, cid_of};
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
@@ -114,8 +115,7 @@ impl Node {
     }
 
     /// Announces this node at `rendezvous` as a code would, until the node stops.
-    #[doc(hidden)]
-    pub fn announce_at(&self, rendezvous: String) {
+    pub(crate) fn announce_at(&self, rendezvous: String) {
         let node = Arc::downgrade(&self.inner);
         let announcement = Arc::default();
         tokio::spawn(announce(
@@ -127,8 +127,7 @@ impl Node {
 
     /// Reports the peers that have announced `rendezvous` in this hour or the last, as they are
     /// found.
-    #[doc(hidden)]
-    pub async fn find_at(&self, rendezvous: &str, report: impl Fn(PeerInfo)) {
+    pub(crate) async fn find_at(&self, rendezvous: &str, report: impl Fn(PeerInfo)) {
         let search = async |hour| {
             let mut lookup = self
                 .start_operation(OperationKind::FindRendezvous(rendezvous_key(
@@ -259,23 +258,20 @@ impl Codes {
     }
 
     /// Returns whether the latest [`Codes::take`] has found a provider record of its code.
-    #[doc(hidden)]
     #[must_use]
-    pub fn has_record(&self) -> bool {
+    pub(crate) fn has_record(&self) -> bool {
         self.has_record.load(Ordering::Relaxed)
     }
 
     /// Returns the node on which the codes run.
-    #[doc(hidden)]
     #[must_use]
-    pub fn node(&self) -> &Node {
+    pub(crate) fn node(&self) -> &Node {
         &self.node
     }
 
     /// Returns whether the provider record of `code` is fresh and has a current relayed address, or
     /// `None` if the code is closed.
-    #[doc(hidden)]
-    pub async fn is_reachable(&self, code: &Code) -> Option<bool> {
+    pub(crate) async fn is_reachable(&self, code: &Code) -> Option<bool> {
         let announcement = self.open.get(code.number())?;
         Some(announcement.is_reachable_at(&self.node.info().await.ok()?.addresses))
     }

@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use libp2p::PeerId;
 use peerglass_store::download::{DownloadProgress, Finished, PartCheck, Scope};
+use peerglass_store::internal::{DiskStoreExt, DownloadExt, PartCheckExt};
 use peerglass_store::parity::{Code, Protection};
 use peerglass_store::{
     Cid, Download, DownloadError, ImportError, ImportOptions, Imported, ParityError, StorageError,
@@ -110,8 +111,7 @@ pub struct Shortfall {
     pub reason: FetchError,
 }
 
-/// The result of [`Node::get_available`].
-#[doc(hidden)]
+/// The result of `Node::get_available`.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Available {
@@ -154,8 +154,7 @@ impl Node {
 
     /// As [`Node::share`], but omits the entries for which `excludes(absolute_path, is_directory)`
     /// is true. A share that `is_temporary` ends with the node at the latest.
-    #[doc(hidden)]
-    pub async fn share_as(
+    pub(crate) async fn share_as(
         &self,
         path: &Path,
         options: ImportOptions,
@@ -239,8 +238,7 @@ impl Node {
 
     /// As [`Node::get`]. If the sources lack some files of a directory, the others still get their
     /// final names. A download that `is_in_order` asks for its blocks in the order of the content.
-    #[doc(hidden)]
-    pub async fn get_available(
+    pub(crate) async fn get_available(
         &self,
         get: Get,
         scope: Scope,
@@ -399,8 +397,7 @@ impl Node {
     }
 
     /// Starts serving the blocks of `root` that the store has.
-    #[doc(hidden)]
-    pub async fn offer(&self, root: Cid) -> Result<(), Stopped> {
+    pub(crate) async fn offer(&self, root: Cid) -> Result<(), Stopped> {
         let disk = Arc::clone(&self.inner.disk);
         let offer = move || disk.served().add(&root, disk.store());
         tokio::task::spawn_blocking(offer)

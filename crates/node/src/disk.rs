@@ -9,6 +9,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use bytes::Bytes;
+use peerglass_store::internal::DiskStoreExt;
 use peerglass_store::{
     Block, BlockSource, Cid, DiskStore, Download, DownloadError, Local, ReadError, StorageError,
 };

@@ -17,7 +17,8 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use libp2p::PeerId;
-use peerglass_core::{pasted, text};
+use peerglass_core::internal::pasted;
+use peerglass_core::text;
 use peerglass_store::private;
 use thiserror::Error;
 
@@ -114,9 +115,8 @@ impl Invitation {
     }
 
     /// Derives a separate secret for messaging within this group.
-    #[doc(hidden)]
     #[must_use]
-    pub fn messaging_secret(&self) -> [u8; 32] {
+    pub(crate) fn messaging_secret(&self) -> [u8; 32] {
         blake3::keyed_hash(&self.0, MESSAGING).into()
     }
 

@@ -64,14 +64,14 @@ mod disk;
 pub mod driver;
 pub mod error;
 mod findable;
-#[doc(hidden)]
-pub mod firewall;
+mod firewall;
 pub mod forwarding;
 pub mod http;
 pub mod identity;
 mod igd;
+mod interfaces;
 #[doc(hidden)]
-pub mod interfaces;
+pub mod internal;
 pub mod invitation;
 mod ipns;
 mod nat;
@@ -106,8 +106,6 @@ pub mod words;
 
 pub use blocking::blocking;
 pub use codes::{Codes, Taken};
-#[doc(hidden)]
-pub use content::{Available, Shortfall};
 pub use content::{Fetched, Get, Progress, Shared};
 pub use control::Control;
 pub use driver::attempts::{Attempt, Outcome, Role};
@@ -130,8 +128,6 @@ pub use profile::Network;
 pub use published::PublishError;
 pub use rate::{Rate, Rates};
 pub use reach::Reach;
-#[doc(hidden)]
-pub use resolve::Arrival;
 pub use resolve::{Inside, Listing};
 pub use run::{News, Running};
 pub use ticket::Ticket;

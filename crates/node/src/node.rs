@@ -83,9 +83,8 @@ impl Node {
     }
 
     /// Returns whether the node was [started](Node::start_as) for codes that work anywhere.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_anywhere(&self) -> bool {
+    pub(crate) fn is_anywhere(&self) -> bool {
         self.inner.anywhere
     }
 
@@ -126,29 +125,29 @@ impl Node {
     }
 
     /// Returns upload statistics.
-    #[doc(hidden)]
-    pub async fn uploads(&self) -> Result<crate::status::Uploads, Stopped> {
+    pub(crate) async fn uploads(&self) -> Result<crate::status::Uploads, Stopped> {
         self.request(|reply| Request::Uploads { reply }).await
     }
 
     /// Enables or disables peer exchange among the receivers of a share. By default it is on,
     /// unless the node [is for codes that work anywhere](Node::is_anywhere).
-    #[doc(hidden)]
-    pub async fn introduce(&self, enabled: bool) -> Result<(), Stopped> {
+    pub(crate) async fn introduce(&self, enabled: bool) -> Result<(), Stopped> {
         self.send(Request::Introduce(enabled)).await
     }
 
     /// Overrides [`Node::introduce`] for `share` until the share is withdrawn. `None` ends the
     /// override.
-    #[doc(hidden)]
-    pub async fn introduce_for(&self, share: Cid, enabled: Option<bool>) -> Result<(), Stopped> {
+    pub(crate) async fn introduce_for(
+        &self,
+        share: Cid,
+        enabled: Option<bool>,
+    ) -> Result<(), Stopped> {
         self.send(Request::IntroduceFor(share, enabled)).await
     }
 
     /// Serves one of the [earlier shares](crate::Options::earlier_shares) or downloads. Returns
     /// whether the store has it and this node's peers may fetch it.
-    #[doc(hidden)]
-    pub async fn serve_again(&self, root: Cid) -> Result<bool, StorageError> {
+    pub(crate) async fn serve_again(&self, root: Cid) -> Result<bool, StorageError> {
         let disk = Arc::clone(&self.inner.disk);
         crate::blocking(move || disk.served().add_if_kept(&root, disk.store())).await
     }
@@ -285,8 +284,7 @@ impl Node {
 
     /// Connects to the sender of a share by opening an empty stream of reports.
     /// Returns whether it answers.
-    #[doc(hidden)]
-    pub async fn connect(&self, peer: PeerInfo) -> bool {
+    pub(crate) async fn connect(&self, peer: PeerInfo) -> bool {
         let open = |reply| Request::Open {
             peer,
             opening: StreamRequest::new(reports::PROTOCOL, reply),

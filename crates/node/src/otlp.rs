@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use peerglass_core::{Rng, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Rng, Time};
 use peerglass_trace::export::OtlpStream;
 use peerglass_trace::{Capture, Row, RunHeader};
 use tokio::sync::{mpsc, watch};

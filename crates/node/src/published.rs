@@ -177,8 +177,7 @@ impl Node {
     }
 
     /// As [`Node::published_by`], with the version. A lookup may return an outdated one.
-    #[doc(hidden)]
-    pub async fn publication_of(
+    pub(crate) async fn publication_of(
         &self,
         peer: PeerId,
     ) -> Result<Option<Publication>, FindValueError> {

@@ -20,7 +20,7 @@ use std::str::FromStr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use peerglass_core::quantity::{Notation, Quantity};
+use peerglass_core::internal::quantity::{Notation, Quantity};
 use thiserror::Error;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
@@ -164,8 +164,7 @@ impl Limit {
     }
 
     /// Waits until the limit admits `bytes`.
-    #[doc(hidden)]
-    pub async fn take(&self, mut bytes: u64) {
+    pub(crate) async fn take(&self, mut bytes: u64) {
         while bytes > 0 {
             bytes -= self.admit(bytes).await;
         }

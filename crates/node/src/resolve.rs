@@ -44,7 +44,6 @@ pub struct Listing {
 }
 
 /// A block that was fetched by itself.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Arrival {
@@ -151,8 +150,7 @@ impl Node {
     }
 
     /// Lists one directory, and fetches nothing of its entries. Other peers learn `cid`.
-    #[doc(hidden)]
-    pub async fn list_directory(&self, cid: Cid) -> Result<Vec<Entry>, GetError> {
+    pub(crate) async fn list_directory(&self, cid: Cid) -> Result<Vec<Entry>, GetError> {
         self.read(move |store| export::list(store, &cid), "", &[])
             .await
     }
@@ -211,8 +209,7 @@ impl Node {
     }
 
     /// Fetches blocks into the store, without those below them.
-    #[doc(hidden)]
-    pub async fn fetch_blocks(
+    pub(crate) async fn fetch_blocks(
         &self,
         cids: &[Cid],
         sources: &[PeerInfo],

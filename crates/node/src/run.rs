@@ -233,8 +233,7 @@ impl Node {
 
     /// Like [`Node::meet`], for a handle that goes to a protocol at once: it stays valid only while
     /// a protocol holds it.
-    #[doc(hidden)]
-    pub async fn enter(&self, peer: PeerInfo) -> Result<Option<Peer>, Stopped> {
+    pub(crate) async fn enter(&self, peer: PeerInfo) -> Result<Option<Peer>, Stopped> {
         self.request(|reply| Request::AddPeer { peer, reply }).await
     }
 

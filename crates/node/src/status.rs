@@ -141,7 +141,6 @@ pub struct ContactInfo {
 }
 
 /// A node's upload statistics.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Uploads {

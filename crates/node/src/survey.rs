@@ -14,8 +14,7 @@ use crate::resolve::RAW;
 impl Node {
     /// Returns the distinct blocks below `root` in the order of the content, or `None` if there are
     /// more than `most`. Only blocks that can have links are fetched.
-    #[doc(hidden)]
-    pub async fn blocks_of(
+    pub(crate) async fn blocks_of(
         &self,
         root: Cid,
         sources: &[PeerInfo],
@@ -52,8 +51,7 @@ impl Node {
     ///
     /// `sources` are always asked. `providers` and connected peers are asked only if they may learn
     /// the CIDs.
-    #[doc(hidden)]
-    pub async fn survey(
+    pub(crate) async fn survey(
         &self,
         (root, blocks): (Cid, Vec<Cid>),
         sources: &[PeerInfo],

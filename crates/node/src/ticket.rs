@@ -16,8 +16,9 @@ use std::str::FromStr;
 
 use data_encoding::BASE32_NOPAD;
 use libp2p::{Multiaddr, PeerId};
+use peerglass_core::Key;
+use peerglass_core::internal::pasted;
 use peerglass_core::wire::{FieldReader, put_bytes_field};
-use peerglass_core::{Key, pasted};
 use peerglass_store::{Cid, cid_from_bytes};
 use thiserror::Error;
 

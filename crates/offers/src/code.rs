@@ -22,7 +22,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use bip39::Language;
-use peerglass_core::pasted;
+use peerglass_core::internal::pasted;
 use thiserror::Error;
 
 /// The default and minimum number of words in a code.
@@ -87,9 +87,8 @@ impl Code {
     }
 
     /// Like [`Code::new`], for a code that works anywhere. It has at least five words.
-    #[doc(hidden)]
     #[must_use]
-    pub fn anywhere(random: &[u8; 4 + 2 * MOST_WORDS], words: usize) -> Self {
+    pub(crate) fn anywhere(random: &[u8; 4 + 2 * MOST_WORDS], words: usize) -> Self {
         let mut code = Self::new(random, words.max(ANYWHERE_WORDS));
         code.number *= CHECK_RANGE;
         code.number += code.check();
@@ -97,17 +96,15 @@ impl Code {
     }
 
     /// Returns whether the code has the form of one that works anywhere.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_anywhere(&self) -> bool {
+    pub(crate) fn is_anywhere(&self) -> bool {
         (10_000..100_000).contains(&self.number)
     }
 
     /// Describes a typo that can be detected without contacting the sender. A typo in the
     /// rendezvous would otherwise look like an expired code.
-    #[doc(hidden)]
     #[must_use]
-    pub fn typo(&self) -> Option<&'static str> {
+    pub(crate) fn typo(&self) -> Option<&'static str> {
         if !self.is_anywhere() {
             (self.number >= 1000 && self.words() >= ANYWHERE_WORDS)
                 .then_some("its number must have three or five digits: check it with the sender")
@@ -121,9 +118,8 @@ impl Code {
     }
 
     /// Returns the part of the code that locates the sender. DHT servers can learn it.
-    #[doc(hidden)]
     #[must_use]
-    pub fn rendezvous(&self) -> String {
+    pub(crate) fn rendezvous(&self) -> String {
         if !self.is_anywhere() {
             return self.number.to_string();
         }

@@ -20,6 +20,8 @@
 
 pub mod code;
 pub mod handover;
+#[doc(hidden)]
+pub mod internal;
 pub mod listing;
 pub mod parcel;
 

@@ -20,7 +20,7 @@ create_exception!(
 pub(crate) fn redact(message: Bound<'_, PyString>) -> Bound<'_, PyString> {
     // A file name may have lone surrogates, which Rust's strings cannot hold.
     let text = message.to_string_lossy().into_owned();
-    match peerglass_core::redact::text(&text) {
+    match peerglass_core::internal::redact::text(&text) {
         shown if shown == text => message,
         shown => PyString::new(message.py(), &shown),
     }

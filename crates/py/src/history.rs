@@ -9,7 +9,7 @@ use peerglass_history::{
     Checker, Consistency, DEFAULT_STEPS, Datatype, Model, Operation, Outcome, Step, Verdict,
     check_model,
 };
-use peerglass_runner::{Ask, history_of, history_replay, recorded_asks};
+use peerglass_runner::internal::{Ask, history_of, history_replay, recorded_asks};
 use pyo3::prelude::*;
 use serde_json::{Value, json};
 

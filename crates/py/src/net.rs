@@ -25,9 +25,10 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::maybe_done;
-use peerglass_core::{pasted, redact};
-use peerglass_net::{AskError, Card, Message, Net, Payload, PublicKey, Sent, Unanswered};
-use peerglass_net::{Request, SendError, Unsent};
+use peerglass_core::internal::{pasted, redact};
+use peerglass_net::{
+    AskError, Card, Message, Net, Payload, PublicKey, Request, SendError, Sent, Unanswered, Unsent,
+};
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
 

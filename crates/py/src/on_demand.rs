@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use peerglass_core::{Peer, Time};
 use peerglass_lab::{Scenario, registry};
+use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::Replay;
 use pyo3::prelude::*;
 

@@ -10,11 +10,12 @@ use arrow_array::{
     ArrayRef, BooleanArray, Int64Array, StringArray, UInt32Array, UInt64Array,
     builder::StringBuilder,
 };
+use peerglass_archive::internal::RunExt;
 use peerglass_archive::{Batch, RecordedError, Run};
 use peerglass_core::{Peer, Time};
 use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::filter::Look;
-use peerglass_trace::internal::CORRECTIONS;
+use peerglass_trace::internal::{CORRECTIONS, ReplayErrorExt};
 use peerglass_trace::replay::ReplayError;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::{Filter, MessageTotal, json};
@@ -210,7 +211,7 @@ impl Recorded {
         let archive = self.archive();
         let at = at_ns.map(Time::from_nanos);
         if let Some(at) = at {
-            peerglass_runner::check_recorded(&archive, at)
+            peerglass_runner::internal::check_recorded(&archive, at)
                 .map_err(|error| raise(&error.doing, &*error.why))?;
         }
         let topology = py.detach(|| archive.topology(at, Topology::with_traffic(), None));

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use peerglass_archive::Recorded;
+use peerglass_trace::internal::{FrameExt, ReplayExt};
 use peerglass_trace::replay::{self, Builder, Cursor, Selection};
 use peerglass_trace::{Record, RunHeader};
 use pyo3::prelude::*;
@@ -165,5 +166,5 @@ fn window_end(seconds: Option<f64>) -> PyResult<Option<Duration>> {
 /// Returns the player's script.
 #[pyfunction]
 pub(crate) fn player_source() -> String {
-    replay::player_source()
+    peerglass_trace::internal::player_source()
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::Rng;
+use peerglass_sim::internal::ViewExt;
 use pyo3::prelude::*;
 
 use crate::class::Class;

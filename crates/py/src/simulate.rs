@@ -17,7 +17,7 @@ use peerglass_lab::scenario::{ScenarioError, short_forms};
 use peerglass_lab::stepping::sharing_row;
 use peerglass_lab::subject::{Subject, row};
 use peerglass_lab::{Findings, Runner, Scenario, memory};
-use peerglass_runner::{ViolationRecord, store_outcomes};
+use peerglass_runner::internal::{ViolationRecord, store_outcomes};
 use peerglass_trace::{Capture, Recorder, RunHeader};
 use pyo3::exceptions::PyUserWarning;
 use pyo3::prelude::*;

@@ -24,7 +24,7 @@ use std::time::Instant;
 use peerglass_core::{Fields, Peer as Handle, Time};
 use peerglass_lab::stepping::{AnyCodec, Controls, InjectError, stepped};
 use peerglass_lab::subject::Heard;
-use peerglass_runner::ViolationRecord;
+use peerglass_runner::internal::ViolationRecord;
 use peerglass_sim::Violation;
 use peerglass_trace::{Capture, RunHeader};
 use pyo3::prelude::*;

@@ -9,7 +9,7 @@ use peerglass_core::codec::{Codec, PacketView, flip_bits};
 use peerglass_core::wire::{Directory, WireError, varint_len};
 use peerglass_core::{Peer as Handle, Rng, Value};
 use peerglass_lab::Scenario;
-use peerglass_lab::internal::Route;
+use peerglass_lab::internal::{Route, ScenarioExt};
 use peerglass_lab::subject::discovery::{ANNOUNCE, COPY, FIND, routes, unannounced};
 use peerglass_lab::subject::{Ask, Ended, Feature, Heard, Operation, Seen, Subject};
 use peerglass_lab::summary::Measure;

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 
 use peerglass_core::{Key, KeySeed, Peer};
 use peerglass_trace::RunHeader;
+use peerglass_trace::internal::DrawingExt;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::topology::draw::Drawing;
 use pyo3::intern;

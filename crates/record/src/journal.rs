@@ -23,9 +23,8 @@ impl Cause {
     pub const NONE: Cause = Cause(0);
 
     /// Returns the number of the record.
-    #[doc(hidden)]
     #[must_use]
-    pub fn record(self) -> Option<u64> {
+    pub(crate) fn record(self) -> Option<u64> {
         self.0.checked_sub(1)
     }
 }
@@ -197,15 +196,13 @@ impl<R: Recorder + ?Sized> Journal<R> {
     }
 
     /// Restricts later records to those that `focus` needs.
-    #[doc(hidden)]
-    pub fn set_focus(&mut self, focus: Focus) {
+    pub(crate) fn set_focus(&mut self, focus: Focus) {
         self.focus = focus;
     }
 
     /// Returns the view for which the run is recorded.
-    #[doc(hidden)]
     #[inline]
-    pub fn focus(&self) -> Focus {
+    pub(crate) fn focus(&self) -> Focus {
         self.focus
     }
 
@@ -221,8 +218,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
     }
 
     /// Returns whether recording is on and unfocused, so that sequence numbers are those users see.
-    #[doc(hidden)]
-    pub fn is_whole(&self) -> bool {
+    pub(crate) fn is_whole(&self) -> bool {
         !self.is_off() && self.focus == Focus::All
     }
 
@@ -271,19 +267,17 @@ impl<R: Recorder + ?Sized> Journal<R> {
         self.write(time, peer, cause, what)
     }
 
-    /// Records a [correction](crate::internal#corrections), unless only one peer's operations are
+    /// Records a [correction](crate::reserved#corrections), unless only one peer's operations are
     /// recorded.
-    #[doc(hidden)]
-    pub fn note_correction(&mut self, time: Time, peer: Peer, what: &dyn Fn() -> What) {
+    pub(crate) fn note_correction(&mut self, time: Time, peer: Peer, what: &dyn Fn() -> What) {
         if !matches!(self.focus, Focus::Peer(_)) {
             self.note_traffic(time, peer, Cause::NONE, |_| what());
         }
     }
 
     /// Records that a timer fires.
-    #[doc(hidden)]
     #[inline]
-    pub fn note_timer(
+    pub(crate) fn note_timer(
         &mut self,
         time: Time,
         peer: Peer,
@@ -299,9 +293,8 @@ impl<R: Recorder + ?Sized> Journal<R> {
     }
 
     /// Records a command or an event. `kind` is [`What::Command`] or [`What::Event`].
-    #[doc(hidden)]
     #[inline]
-    pub fn note_local(
+    pub(crate) fn note_local(
         &mut self,
         time: Time,
         peer: Peer,
@@ -317,21 +310,18 @@ impl<R: Recorder + ?Sized> Journal<R> {
     }
 
     /// Extends the time span of `operation` to `time`, for a run whose steps are not recorded.
-    #[doc(hidden)]
-    pub fn note_operation(&mut self, time: Time, peer: Peer, operation: Operation) {
+    pub(crate) fn note_operation(&mut self, time: Time, peer: Peer, operation: Operation) {
         self.operations.add(time, peer, operation);
     }
 
     /// Removes and returns the time spans that [`Journal::note_operation`] has collected.
-    #[doc(hidden)]
-    pub fn take_operation_times(&mut self) -> OperationTimes {
+    pub(crate) fn take_operation_times(&mut self) -> OperationTimes {
         core::mem::take(&mut self.operations)
     }
 
     /// Records the role of `peer` if it has changed, for a run whose other state is not recorded.
-    #[doc(hidden)]
     #[inline]
-    pub fn note_role(&mut self, time: Time, peer: Peer, role: Option<&'static str>) {
+    pub(crate) fn note_role(&mut self, time: Time, peer: Peer, role: Option<&'static str>) {
         if self.roles.get(peer.index()).copied().flatten() != role {
             self.change_role(time, peer, role);
         }
@@ -350,9 +340,8 @@ impl<R: Recorder + ?Sized> Journal<R> {
     }
 
     /// Records that `packet` is sent, as [`Journal::note_traffic`] would, but faster.
-    #[doc(hidden)]
     #[inline]
-    pub fn note_sent<M: Describe>(
+    pub(crate) fn note_sent<M: Describe>(
         &mut self,
         packet: &PacketView<'_, M>,
         codec: Option<&dyn Codec<Message = M>>,
@@ -389,9 +378,12 @@ impl<R: Recorder + ?Sized> Journal<R> {
 
     /// Records that `packet` is received. Its fields are left out: they are in the `sent` record,
     /// which is its cause.
-    #[doc(hidden)]
     #[inline]
-    pub fn note_received(&mut self, packet: &PacketView<'_, impl Describe>, cause: Cause) -> Cause {
+    pub(crate) fn note_received(
+        &mut self,
+        packet: &PacketView<'_, impl Describe>,
+        cause: Cause,
+    ) -> Cause {
         if !self.words.capture.messages() {
             return cause;
         }

@@ -56,6 +56,7 @@ pub mod ranges;
 pub mod read;
 pub mod record;
 pub mod recorder;
+mod reserved;
 pub mod totals;
 
 pub use csv::Csv;

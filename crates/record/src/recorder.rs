@@ -8,7 +8,7 @@
 
 use std::io;
 
-use crate::internal::corrected;
+use crate::reserved::corrected;
 use crate::{Record, What};
 
 /// The level of detail that a recorder captures.

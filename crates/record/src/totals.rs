@@ -13,7 +13,7 @@ use core::fmt;
 
 use peerglass_core::Value;
 
-use crate::internal::{MESSAGE, corrected};
+use crate::reserved::{MESSAGE, corrected};
 use crate::{DropCause, What};
 
 /// The index of a message name within one [`Totals`].
@@ -118,10 +118,9 @@ impl Totals {
         }
     }
 
-    /// Applies a [correction](crate::internal#corrections) of the bytes sent. The count wraps,
+    /// Applies a [correction](crate::reserved#corrections) of the bytes sent. The count wraps,
     /// because the totals of one thread may correct bytes that those of another have counted.
-    #[doc(hidden)]
-    pub fn correct(&mut self, kind: MessageKind, bytes: i64) {
+    pub(crate) fn correct(&mut self, kind: MessageKind, bytes: i64) {
         if let Some(total) = self.messages.get_mut(usize::from(kind.0)) {
             total.bytes_sent = total.bytes_sent.wrapping_add_signed(bytes);
         }

@@ -28,14 +28,14 @@ impl Error for RunError {
 }
 
 /// Adds the failed action to an error.
-#[doc(hidden)]
 pub trait Doing<T> {
+    /// Adds what was being done to an error.
     fn doing(self, doing: impl FnOnce() -> String) -> Result<T, RunError>;
 }
 
 /// Like `Doing`, for an error that the caller's input has caused.
-#[doc(hidden)]
 pub trait Input<T> {
+    /// Adds what was being done to an error that the input has caused.
     fn blaming_input(self, doing: impl FnOnce() -> String) -> Result<T, RunError>;
 }
 

@@ -10,6 +10,7 @@ use std::path::Path;
 
 use peerglass_archive::Recorded;
 use peerglass_history::{Datatype, History, Verdict};
+use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::{Replay, Selection};
 
 pub use asks::{Ask, history_of, recorded_asks};

@@ -36,6 +36,8 @@
 
 mod error;
 mod history;
+#[doc(hidden)]
+pub mod internal;
 mod on_demand;
 mod outcome;
 mod replay;
@@ -47,6 +49,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use peerglass_archive::internal::RecordingExt;
 use peerglass_archive::{Recording, WholeFile, manifest};
 use peerglass_core::plain::one_line;
 use peerglass_core::{Time, text};
@@ -54,33 +57,25 @@ use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::formula::{Formula, FormulaError, Numbers};
 use peerglass_lab::internal::Outcomes;
 use peerglass_lab::invariants::{Invariants, Replay};
-use peerglass_lab::registry;
 use peerglass_lab::runner::AnyProtocol;
-use peerglass_lab::{Findings, Scenario, memory};
+use peerglass_lab::{Findings, Scenario, memory, registry};
 use peerglass_record::{Capture, Counting, Off, Recorder, RunHeader};
 
+use error::{Doing, Input};
+use outcome::store_outcomes;
+use replay::ViolationRecord;
 use window::Phases;
 
 pub use error::RunError;
-#[doc(hidden)]
-pub use history::{Ask, history_of, history_replay, recorded_asks};
 pub use history::{HistoryError, StoredHistory};
 #[doc(hidden)]
 pub use on_demand::{FirstRunLog, OnDemand};
-#[doc(hidden)]
-pub use outcome::store_outcomes;
 pub use outcome::{Broken, Outcome};
 #[doc(hidden)]
-pub use replay::{ViolationRecord, replay_of};
+pub use replay::replay_of;
 pub use rows::Rows;
 pub use violation::record_violation;
 pub use window::Window;
-#[doc(hidden)]
-pub use window::{check_recorded, recorded_times};
-
-// For `peerglass-runs`, whose real peers report errors in the same way.
-#[doc(hidden)]
-pub use error::{Doing, Input};
 
 /// The options for running a scenario.
 #[derive(Clone, Debug)]

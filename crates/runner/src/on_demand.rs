@@ -31,6 +31,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use peerglass_archive::computed::{Segment, Source};
+use peerglass_archive::internal::RunExt;
 use peerglass_archive::{Recording, Run};
 use peerglass_core::{Peer, Time};
 use peerglass_lab::internal::Outcomes;
@@ -170,7 +171,7 @@ impl OnDemand {
         ends.map_or(0, |(first, last)| self.messages().sent.min(last - first))
     }
 
-    /// Returns the records as a [`Run::computed`], in segments of at least `segment` records.
+    /// Returns the records as a [`RunExt::computed`], in segments of at least `segment` records.
     #[must_use]
     pub fn open(&self, budget: u64, segment: u64, is_interrupted: fn() -> bool) -> Run {
         self.computed(Scope::default(), budget, segment, is_interrupted)

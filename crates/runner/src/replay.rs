@@ -6,9 +6,11 @@ use std::io;
 use std::sync::{Arc, OnceLock};
 
 use peerglass_archive::Recorded;
+use peerglass_archive::internal::RunExt;
 use peerglass_core::Peer;
 use peerglass_lab::{Scenario, Violation};
 use peerglass_record::{Capture, Record, Recorder, What};
+use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::{COUNTEREXAMPLE, LAW_BROKEN, Replay, Selection};
 
 use crate::scenario_of;
@@ -35,7 +37,6 @@ pub fn replay_of(
 ///
 /// Invariants are checked on the record stream, after the simulator has numbered the records, so
 /// the simulator itself cannot record their violation.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct ViolationRecord {
     name: &'static str,

@@ -135,7 +135,6 @@ impl Window {
 }
 
 /// Returns the start and end of the window, if `recorded` is a partial run.
-#[doc(hidden)]
 #[must_use]
 pub fn recorded_times(recorded: &Recorded) -> Option<[Time; 2]> {
     let selection = recorded.partial()?;
@@ -148,7 +147,6 @@ pub fn recorded_times(recorded: &Recorded) -> Option<[Time; 2]> {
 /// # Errors
 ///
 /// Fails if `at` is outside the window of a partial run.
-#[doc(hidden)]
 pub fn check_recorded(recorded: &Recorded, at: Time) -> Result<(), RunError> {
     match recorded_times(recorded) {
         Some([start, end]) if at < start || at > end => {

@@ -13,6 +13,7 @@ use core::mem::take;
 use core::time::Duration;
 use std::sync::Arc;
 
+use peerglass_core::internal::stored_text::AlteredText;
 use peerglass_core::{Describe, Effect, Key, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_record::{Cause, Recorder, What};
 
@@ -65,8 +66,7 @@ impl<P: Protocol> Altered<P> {
     }
 
     /// Iterates over the peers that collude at the moment, closest to `key` first.
-    #[doc(hidden)]
-    pub fn accomplices(&self, key: Key) -> impl Iterator<Item = Peer> {
+    pub(crate) fn accomplices(&self, key: Key) -> impl Iterator<Item = Peer> {
         self.coalition.closest(key, self.at)
     }
 
@@ -77,8 +77,7 @@ impl<P: Protocol> Altered<P> {
 
     /// Sends `message` now, in place of an honest one. A `fault` record named `altered` follows
     /// its `sent` record and quotes `how`, such as "the vote is granted".
-    #[doc(hidden)]
-    pub fn send_altered(&mut self, to: Peer, message: P::Message, how: &'static str) {
+    pub(crate) fn send_altered(&mut self, to: Peer, message: P::Message, how: &'static str) {
         self.now.push((Effect::Send { to, message }, Some(how)));
     }
 
@@ -166,7 +165,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
                     let sent = self.send(peer, to, message, cause);
                     self.log.note(now, peer, sent, |_| What::Fault {
                         name: "altered",
-                        detail: format!("{kind} to {to}: {how}").into(),
+                        detail: AlteredText::print(kind, to, how).into(),
                     });
                 }
                 (effect, _) => self.apply_effect(peer, effect, cause),

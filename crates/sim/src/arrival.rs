@@ -6,6 +6,7 @@
 
 use peerglass_core::codec::PacketView;
 use peerglass_core::{Describe, Peer, Protocol, Time};
+use peerglass_record::internal::JournalExt;
 use peerglass_record::{Cause, DropCause, What};
 
 use crate::Host;

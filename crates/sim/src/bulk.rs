@@ -30,9 +30,10 @@ use crate::network::{Detection, Packet};
 use crate::queue::Stamp;
 use crate::shard::{Envelope, Executor, Input, Leg, Pending, source};
 use crate::slab::Slab;
+use crate::stepping::InFlight;
 use crate::streams::{Item, Outage, Pair, Path, StreamEvent, Streams};
 use crate::window::InFlightMut;
-use crate::{Access, Host, InFlight, LinkFault};
+use crate::{Access, Host, LinkFault};
 
 /// All streams, and the messages in them.
 pub(crate) struct Bulk<P: Protocol> {

@@ -28,8 +28,7 @@ struct Member {
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Replaces the schedule of accomplices. The periods of one peer must not overlap, and any
     /// chosen keys must already be set with `place`.
-    #[doc(hidden)]
-    pub fn set_accomplices(&mut self, periods: &[(Peer, Range<Time>)]) {
+    pub(crate) fn set_accomplices(&mut self, periods: &[(Peer, Range<Time>)]) {
         self.world.coalition = Arc::new(Coalition::new(periods, &|peer| self.key(peer)));
     }
 }

@@ -16,7 +16,9 @@
 use core::time::Duration;
 
 use peerglass_core::codec::PacketView;
+use peerglass_core::internal::stored_text::InterceptedText;
 use peerglass_core::{Describe, Peer, Protocol, Rng, Time};
+use peerglass_record::internal::JournalExt;
 use peerglass_record::{Cause, Described, DropCause, What};
 
 use crate::Host;
@@ -75,14 +77,14 @@ pub(crate) fn packet_of(stamp: Stamp) -> Packet {
 /// Returns the record of what taps did to the message `name`.
 pub(crate) fn intercepted(name: &str, to: Peer, faults: &LinkFaults) -> What {
     let done = match faults {
-        LinkFaults { cut: true, .. } => "dropped".to_owned(),
-        LinkFaults { delay, .. } if !delay.is_zero() => format!("delayed by {delay:?}"),
-        LinkFaults { duplicate, .. } if *duplicate > 0.0 => "duplicated".to_owned(),
-        _ => "impaired".to_owned(),
+        LinkFaults { cut: true, .. } => InterceptedText::Dropped,
+        LinkFaults { delay, .. } if !delay.is_zero() => InterceptedText::Delayed(*delay),
+        LinkFaults { duplicate, .. } if *duplicate > 0.0 => InterceptedText::Duplicated,
+        _ => InterceptedText::Impaired,
     };
     What::Fault {
         name: "intercepted",
-        detail: format!("{name} to {to} is {done}").into(),
+        detail: done.print(name, to).into(),
     }
 }
 

@@ -16,7 +16,7 @@
 
 use core::mem::take;
 
-use peerglass_core::stored_text::PeerText;
+use peerglass_core::internal::stored_text::PeerText;
 use peerglass_core::{Peer, Protocol, Save, Saved};
 use peerglass_record::{Cause, Recorder, What};
 

@@ -5,6 +5,7 @@ use core::time::Duration;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use peerglass_core::{Cx, Describe, Effect, Peer, Protocol, Rng};
+use peerglass_record::internal::JournalExt;
 use peerglass_record::{Cause, Focus, What};
 
 use crate::queue::Stamp;

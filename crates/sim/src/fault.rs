@@ -19,7 +19,7 @@ use core::time::Duration;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use peerglass_core::stored_text::{LinkText, PeerText};
+use peerglass_core::internal::stored_text::{LinkText, PeerText};
 use peerglass_core::{Peer, Protocol};
 use peerglass_record::Ranges;
 

@@ -56,9 +56,8 @@ where
 
 impl<P: Protocol, H, R: Recorder> Simulation<P, H, R> {
     /// Returns the number of the next record.
-    #[doc(hidden)]
     #[must_use]
-    pub fn records(&self) -> u64 {
+    pub(crate) fn records(&self) -> u64 {
         self.log.records()
     }
 

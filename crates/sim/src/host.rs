@@ -104,9 +104,8 @@ impl<P: Protocol> HostCx<'_, P> {
 
     /// Returns whether another peer has left ([`Host::leaves_at`]). Always false in a network
     /// without streams, whose peers may run on other threads.
-    #[doc(hidden)]
     #[must_use]
-    pub fn has_left(&self, peer: Peer) -> bool {
+    pub(crate) fn has_left(&self, peer: Peer) -> bool {
         (self.has_left)(peer)
     }
 

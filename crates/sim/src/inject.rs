@@ -100,8 +100,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 
     /// Like [`Simulation::tap`]. From now on, every message that a tap drops, delays or duplicates
     /// also gets a fault record named `intercepted`, whose cause is the message's sent record.
-    #[doc(hidden)]
-    pub fn tap_on_record(&mut self, tap: Tap<P>) {
+    pub(crate) fn tap_on_record(&mut self, tap: Tap<P>) {
         self.world.records_taps = true;
         self.tap(tap);
     }

@@ -5,7 +5,9 @@
 
 use core::time::Duration;
 
+use peerglass_core::internal::stored_text::EarlyText;
 use peerglass_core::{Describe, Peer, Protocol, Time};
+use peerglass_record::internal::CauseExt;
 use peerglass_record::{Cause, DropCause, Recorder, What};
 
 use crate::clock::Clock;
@@ -20,7 +22,6 @@ use crate::shard::{EventBatch, Input, Leg, Pending};
 use crate::{Host, LinkFault, Simulation};
 
 /// A change to a pending message or timer, identified by its stamp, or to the link rules.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum Intervention {
@@ -40,8 +41,7 @@ pub enum Intervention {
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Visits the timers of the peers that are up, each with the input that set it.
-    #[doc(hidden)]
-    pub fn timers(&self, visit: &mut dyn FnMut(Stamp, Cause, &P::Timer)) {
+    pub(crate) fn timers(&self, visit: &mut dyn FnMut(Stamp, Cause, &P::Timer)) {
         for shard in &self.shards {
             shard.queue.visit(&mut |stamp, pending| {
                 if let Input::Timer { timer, incarnation } = &pending.input
@@ -56,9 +56,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     /// Returns whether a rule cuts links at the moment.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_partitioned(&self) -> bool {
+    pub(crate) fn is_partitioned(&self) -> bool {
         !self.world.link_rules.cuts().is_empty()
     }
 
@@ -252,7 +251,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
         self.log
             .note(self.now, Peer(stamp.dest), Cause::NONE, |_| What::Fault {
                 name: "early",
-                detail: format!("a timer fires {early:.0?} early").into(),
+                detail: EarlyText::print(early).into(),
             });
         let record = self.log.records();
         let mut again = Vec::new();

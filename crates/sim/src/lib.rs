@@ -139,6 +139,8 @@ mod fifo;
 mod fork;
 pub mod host;
 mod inject;
+#[doc(hidden)]
+pub mod internal;
 mod intervene;
 pub mod invariants;
 mod lifecycle;
@@ -165,8 +167,6 @@ pub use engine::{Action, Simulation, Start};
 pub use error::{ControlError, SetupError};
 pub use fault::{Disk, LinkFault, LinkRule, PeerFault, PeerSet};
 pub use host::{Host, HostCx};
-#[doc(hidden)]
-pub use intervene::Intervention;
 pub use invariants::{Invariant, Violation, Watch};
 pub use lifecycle::{Panic, said};
 pub use link_rules::RuleId;
@@ -175,10 +175,4 @@ pub use network::{
 };
 #[allow(deprecated, reason = "released items stay")]
 pub use released::{Bend, Bent, Deed, Encode, Garble, Law, Meddling, Setup, Sight, laws};
-#[doc(hidden)]
-pub use show::record_state;
-#[doc(hidden)]
-pub use stepping::InFlight;
-#[doc(hidden)]
-pub use window::{Detailed, Sieve};
 pub use world::{Frames, Interception, Tap};

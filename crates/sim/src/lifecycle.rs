@@ -12,7 +12,7 @@ use core::any::Any;
 use std::borrow::Cow;
 
 use peerglass_core::{Peer, Protocol, Time};
-use peerglass_record::internal::SYBIL;
+use peerglass_record::internal::{JournalExt, SYBIL};
 use peerglass_record::{Cause, Recorder, What};
 
 use crate::clock::Clock;

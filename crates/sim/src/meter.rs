@@ -18,7 +18,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::{Describe, Peer, Protocol, Time};
-use peerglass_record::internal::correction;
+use peerglass_record::internal::{JournalExt, TotalsExt, correction};
 use peerglass_record::{Recorder, What};
 
 use crate::shard::Executor;
@@ -33,8 +33,7 @@ const INTERVAL: Duration = Duration::from_millis(500);
 
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Makes the count of bytes exact at `end` too. Call it before the first message is sent.
-    #[doc(hidden)]
-    pub fn count_bytes_at(&mut self, end: Time) {
+    pub(crate) fn count_bytes_at(&mut self, end: Time) {
         self.world.final_meter_reading = end;
     }
 }

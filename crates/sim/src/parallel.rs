@@ -96,9 +96,8 @@ where
 impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Returns the minimum time in which one peer can affect another, or zero if the run is
     /// confined to one thread.
-    #[doc(hidden)]
     #[must_use]
-    pub fn lookahead(&self) -> Duration {
+    pub(crate) fn lookahead(&self) -> Duration {
         let network = &self.world.network;
         if (!self.log.is_off() && self.world.record_filter.is_none()) || network.bulk.is_some() {
             return Duration::ZERO;

@@ -7,6 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 
 use peerglass_core::{Peer, PeerKeys, Protocol, Show, Shown, Time};
+use peerglass_record::internal::JournalExt;
 use peerglass_record::{Cause, Journal, Recorder};
 
 use crate::Host;
@@ -64,7 +65,6 @@ pub(crate) fn shown_at(all: &mut Vec<Shown>, at: usize) -> &mut Shown {
 
 /// Records how `fields` differ from `shown`, with the given time, peer and cause. `clock` is the
 /// time on the peer's clock. Returns the panic of `fields`, if any.
-#[doc(hidden)]
 pub fn record_state(
     log: &mut Journal<dyn Recorder + '_>,
     (now, peer, cause): (Time, Peer, Cause),

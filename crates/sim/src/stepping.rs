@@ -16,7 +16,6 @@ use crate::{Host, Simulation};
 type Filter<'a, P, H> = dyn FnMut(&Stamp, &Pending<P, H>) -> bool + 'a;
 
 /// A message that was sent, and neither delivered nor dropped.
-#[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct InFlight<'a, M> {
@@ -139,8 +138,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 
     /// Cancels the faults that are scheduled for these times and peers, which must be sorted. It
     /// takes time in proportion to all pending events.
-    #[doc(hidden)]
-    pub fn cancel_faults(&mut self, faults: &[(Time, Peer)]) {
+    pub(crate) fn cancel_faults(&mut self, faults: &[(Time, Peer)]) {
         self.retain_pending(&|stamp, pending| {
             !matches!(pending.input, Input::Fault(_))
                 || faults

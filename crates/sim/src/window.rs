@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use peerglass_core::codec::PacketView;
 use peerglass_core::{Peer, Protocol, Time};
-use peerglass_record::internal::OperationTimes;
+use peerglass_record::internal::{CauseExt, JournalExt, OperationTimes};
 use peerglass_record::{Capture, Cause, Focus, Record, Recorder};
 
 use crate::deliver::packet_of;
@@ -24,11 +24,9 @@ use crate::shard::{Envelope, Input, Pending};
 use crate::{Host, Simulation};
 
 /// Selects the peers whose steps and shown fields are recorded.
-#[doc(hidden)]
 pub type Detailed = Arc<dyn Fn(Peer) -> bool + Send + Sync>;
 
 /// A filter that selects the records that worker threads collect.
-#[doc(hidden)]
 pub type Sieve = fn(&Record) -> bool;
 
 /// A message in flight: its sender, the sender's counter, its receiver, the message itself, and its
@@ -41,16 +39,14 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// With a `record_filter`, the run may use several threads although it is recorded. The
     /// recorder then gets at least the records that pass, in their usual order, but their numbers
     /// and causes are meaningless.
-    #[doc(hidden)]
-    pub fn refocus(&mut self, traced_peers: Detailed, record_filter: Option<Sieve>) {
+    pub(crate) fn refocus(&mut self, traced_peers: Detailed, record_filter: Option<Sieve>) {
         (self.world.traced_peers, self.world.record_filter) = (Some(traced_peers), record_filter);
         self.log.ask_again();
         self.reshard(1);
     }
 
     /// Records from now on only what `focus` selects, such as one peer or the topology.
-    #[doc(hidden)]
-    pub fn focus(&mut self, focus: Focus) {
+    pub(crate) fn focus(&mut self, focus: Focus) {
         self.log.set_focus(focus);
         if let Focus::Peer(peer) = focus {
             self.world.traced_peers = Some(Arc::new(move |other| other == peer));
@@ -61,15 +57,13 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     /// Removes and returns the times of the operations that have run under [`Focus::Topology`].
-    #[doc(hidden)]
-    pub fn take_operation_times(&mut self) -> OperationTimes {
+    pub(crate) fn take_operation_times(&mut self) -> OperationTimes {
         self.log.take_operation_times()
     }
 
     /// Records each message in flight as sent at `start`, and forgets all other causes. Everything
     /// before `start` must have happened.
-    #[doc(hidden)]
-    pub fn open_window(&mut self, start: Time) {
+    pub(crate) fn open_window(&mut self, start: Time) {
         self.reshard(1);
         let mut queued = self.take_pending(&mut |_, _| true);
         let shard = &mut self.shards[0];
@@ -123,8 +117,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     }
 
     /// Returns whether a message is in flight whose `sent` record is among the first `records`.
-    #[doc(hidden)]
-    pub fn carries_any_of(&self, records: u64) -> bool {
+    pub(crate) fn carries_any_of(&self, records: u64) -> bool {
         let mut carries = false;
         self.in_flight(&mut |message| {
             carries |= message.sent.record().is_some_and(|sent| sent < records);
@@ -134,8 +127,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
 
     /// Returns the first record from number `from` on that can still cause anything but a timer,
     /// or else the number of the next record.
-    #[doc(hidden)]
-    pub fn first_pending_cause(&self, from: u64) -> u64 {
+    pub(crate) fn first_pending_cause(&self, from: u64) -> u64 {
         let mut first = self.log.records();
         let mut note_cause = |cause: Cause| {
             let record = cause.record().filter(|record| *record >= from);

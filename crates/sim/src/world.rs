@@ -10,7 +10,8 @@ use peerglass_core::{Key, KeySeed, Known, Peer, PeerKeys, Protocol, Time};
 use crate::coalition::Coalition;
 use crate::link_rules::{LinkFaults, LinkRules};
 use crate::network::{Packet, QuantileTable};
-use crate::{Access, Detailed, Detection, LinkFault, Network, Sieve, Transport};
+use crate::window::{Detailed, Sieve};
+use crate::{Access, Detection, LinkFault, Network, Transport};
 
 /// A packet interceptor. It sees every packet that a peer sends, and returns zero or more actions.
 ///

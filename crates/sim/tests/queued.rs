@@ -8,8 +8,9 @@ use core::time::Duration;
 use crate::common::{Sim, arrivals, heard_by, ms, send_many, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::{Totals, What};
+use peerglass_sim::internal::InFlight;
 use peerglass_sim::{
-    Access, InFlight, Link, LinkFault, LinkRule, Network, PeerFault, PeerSet, Stop, Transport,
+    Access, Link, LinkFault, LinkRule, Network, PeerFault, PeerSet, Stop, Transport,
 };
 
 const SIZES: [u64; 7] = [100, 16_383, 16_384, 65_535, 65_536, 1 << 20, 4 << 20];

@@ -31,6 +31,8 @@
 
 mod command;
 mod event;
+#[doc(hidden)]
+pub mod internal;
 mod message;
 mod pending;
 mod privacy;

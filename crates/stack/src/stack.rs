@@ -6,6 +6,7 @@ use std::sync::Arc;
 use peerglass_core::{Ahead, Compose, Cx, Operation, Peer, Protocol, Show};
 use peerglass_kad::{self as kad, Kad, Name};
 use peerglass_store::Cid;
+use peerglass_transfer::internal::TransferExt;
 use peerglass_transfer::{self as transfer, Transfer};
 
 use crate::pending::{PendingOperations, Purpose};
@@ -232,15 +233,13 @@ impl Stack {
     }
 
     /// Reports wants that the driver sent itself, so that their blocks do not count as unsolicited.
-    #[doc(hidden)]
-    pub fn on_asked_by_driver(&mut self, wants: &[transfer::Want], cx: &mut Cx<'_, Self>) {
+    pub(crate) fn on_asked_by_driver(&mut self, wants: &[transfer::Want], cx: &mut Cx<'_, Self>) {
         let transfer = get_or_init(&mut self.transfer, &cx.config().transfer);
         (wants.iter()).for_each(|want| transfer.on_asked_by_driver(&want.cid, cx.now()));
     }
 
     /// Reports the driver's upload limit, in bytes per second.
-    #[doc(hidden)]
-    pub fn set_upload_limit(&mut self, rate: Option<u64>, cx: &mut Cx<'_, Self>) {
+    pub(crate) fn set_upload_limit(&mut self, rate: Option<u64>, cx: &mut Cx<'_, Self>) {
         get_or_init(&mut self.transfer, &cx.config().transfer).set_upload_limit(rate);
     }
 

@@ -14,7 +14,7 @@
 //!
 //! Specification: <https://github.com/multiformats/cid>.
 
-use peerglass_core::pasted;
+use peerglass_core::internal::pasted;
 use thiserror::Error;
 
 use crate::Cid;

@@ -48,6 +48,8 @@ pub mod export;
 pub mod hamt;
 pub mod hash;
 pub mod import;
+#[doc(hidden)]
+pub mod internal;
 pub mod memory;
 pub mod metadata;
 pub mod parity;
@@ -82,10 +84,6 @@ pub use crate::memory::MemoryStore;
 pub use crate::metadata::Metadata;
 pub use crate::own::INVITATION;
 pub use crate::parity::ParityError;
-#[doc(hidden)]
-pub use crate::platform::names::{for_windows, storable_name};
-#[doc(hidden)]
-pub use crate::platform::{Lock, flush_path, free_space, lasting_identity, sync_all};
 pub use crate::saved::{SavedError, SavedFile};
 pub use crate::sink::{BlockSink, Leaf, NodeBlock, SourceFile, Stamp};
 pub use crate::source::{BlockSource, Local, ReadError};

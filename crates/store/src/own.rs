@@ -8,8 +8,9 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use peerglass_core::internal::pasted;
+use peerglass_core::text;
 use peerglass_core::wire::FieldReader;
-use peerglass_core::{pasted, text};
 
 use crate::platform::{is_in_use, open_for_reading, read_exact_at};
 use crate::private;

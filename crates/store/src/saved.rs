@@ -87,8 +87,7 @@ impl SavedFile {
     }
 
     /// Like [`open`](Self::open), but leaves the values with these labels for [`Self::scan`].
-    #[doc(hidden)]
-    pub fn open_except(path: &Path, labels: &[&str]) -> Result<(Self, Saved), SavedError> {
+    pub(crate) fn open_except(path: &Path, labels: &[&str]) -> Result<(Self, Saved), SavedError> {
         let mut builder = Database::builder();
         let database = open_or_create(builder.set_cache_size(CACHE), path)
             .map_err(|error| SavedError::new(path, error))?;
@@ -107,8 +106,11 @@ impl SavedFile {
     }
 
     /// Visits the values with this label in the order of their numbers, one in memory at a time.
-    #[doc(hidden)]
-    pub fn scan(&self, label: &str, visit: &mut dyn FnMut(u64, &[u8])) -> Result<(), SavedError> {
+    pub(crate) fn scan(
+        &self,
+        label: &str,
+        visit: &mut dyn FnMut(u64, &[u8]),
+    ) -> Result<(), SavedError> {
         let mut scan = || {
             let table = self.database()?.begin_read()?.open_table(SAVED)?;
             for entry in table.range((label, 0)..=(label, u64::MAX))? {
@@ -121,8 +123,7 @@ impl SavedFile {
     }
 
     /// Returns the result of `extract` on a value. `None` is reported as a damaged file.
-    #[doc(hidden)]
-    pub fn read<T>(
+    pub(crate) fn read<T>(
         &self,
         name: &Name,
         extract: impl FnOnce(&[u8]) -> Option<T>,

@@ -51,6 +51,8 @@ pub mod export;
 pub mod filter;
 mod fingerprint;
 pub mod follow;
+#[doc(hidden)]
+pub mod internal;
 pub mod merge;
 pub mod outline;
 pub mod pairs;
@@ -60,16 +62,13 @@ pub mod quantiles;
 mod released;
 pub mod replay;
 mod response_matcher;
-#[doc(hidden)]
-pub mod sentence;
+mod sentence;
 #[cfg(test)]
 mod synthetic;
 pub mod tally;
 pub mod topology;
 pub mod walk;
 
-#[doc(hidden)]
-pub use peerglass_record::internal;
 pub use peerglass_record::{
     Capture, Cause, Counting, Csv, Described, DropCause, Journal, JsonLines, Kind, MessageKind,
     MessageTotal, Off, Ranges, ReadError, Reader, Record, Recorder, Row, RunHeader, Source, Tee,

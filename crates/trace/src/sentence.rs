@@ -13,8 +13,8 @@ mod templates;
 #[cfg(test)]
 mod tests;
 
+use peerglass_core::internal::stored_text::{AlteredText, EarlyText, LinkText, PeerText};
 use peerglass_core::plain::one_line;
-use peerglass_core::stored_text::{LinkText, PeerText};
 use peerglass_core::{Peer, Value};
 use peerglass_record::line::Shortened;
 
@@ -183,10 +183,13 @@ fn fault(row: &Row) -> String {
     if let Some(sentence) = link_fault(detail).or_else(|| peer_fault(peer, detail)) {
         return sentence;
     }
-    let text = match (name, detail.split_once(": ")) {
+    let text = match (name, AlteredText::parse(detail)) {
         ("altered", Some((message, how))) => format!("lies: its {message} {how}"),
-        (crate::internal::SYBIL, _) => format!("joins with the chosen key {detail}"),
-        ("early", _) => detail.replace("a timer fires", "is made to fire a timer"),
+        (peerglass_record::internal::SYBIL, _) => format!("joins with the chosen key {detail}"),
+        ("early", _) => match EarlyText::parse(detail) {
+            Some(early) => format!("is made to fire a timer {early} early"),
+            None => detail.to_owned(),
+        },
         ("intercepted", _) => format!("has a message intercepted: {detail}"),
         ("replaced", _) => format!("has a message replaced by {detail}"),
         ("injected", _) => format!("is made to send {detail}"),

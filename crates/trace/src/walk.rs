@@ -162,9 +162,8 @@ impl Walk {
     }
 
     /// Returns the latest record whose effects may change the outcome of a request, or 0.
-    #[doc(hidden)]
     #[must_use]
-    pub fn last_cause(&self) -> u64 {
+    pub(crate) fn last_cause(&self) -> u64 {
         self.requests.last().unwrap_or_default()
     }
 

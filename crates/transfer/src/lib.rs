@@ -80,6 +80,8 @@ mod client;
 pub mod config;
 pub mod event;
 mod history;
+#[doc(hidden)]
+pub mod internal;
 pub mod ledger;
 mod link;
 mod lookups;

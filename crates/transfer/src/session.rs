@@ -5,8 +5,8 @@
 
 use core::time::Duration;
 
-use peerglass_core::internal::Alarm;
-use peerglass_core::{Operation, Peer, Time, backoff};
+use peerglass_core::internal::{Alarm, backoff};
+use peerglass_core::{Operation, Peer, Time};
 use peerglass_store::Cid;
 
 use crate::link::LinkStats;

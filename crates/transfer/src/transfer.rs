@@ -152,14 +152,12 @@ impl Transfer {
     }
 
     /// Reports that the driver requested `cid` itself, so the block does not count as unsolicited.
-    #[doc(hidden)]
-    pub fn on_asked_by_driver(&mut self, cid: &Cid, now: peerglass_core::Time) {
+    pub(crate) fn on_asked_by_driver(&mut self, cid: &Cid, now: peerglass_core::Time) {
         self.client.history.insert(cid, now);
     }
 
     /// Reports the driver's upload limit in bytes per second, so that offers do not exceed it.
-    #[doc(hidden)]
-    pub fn set_upload_limit(&mut self, rate: Option<u64>) {
+    pub(crate) fn set_upload_limit(&mut self, rate: Option<u64>) {
         self.server.set_limit(rate);
     }
 
@@ -194,8 +192,7 @@ impl Transfer {
     }
 
     /// Returns the peers that are fetching from this one.
-    #[doc(hidden)]
-    pub fn takers(&self, now: peerglass_core::Time) -> impl Iterator<Item = Peer> {
+    pub(crate) fn takers(&self, now: peerglass_core::Time) -> impl Iterator<Item = Peer> {
         self.server.takers(now)
     }
 

@@ -44,6 +44,7 @@ const LEVELS: [(&str, &[&str]); 4] = [
             "layer",
             "bundles credits detached dialling flow gateways pacing services subscriptions",
             "endpoint",
+            "internal",
         ],
     ),
     (
@@ -56,6 +57,7 @@ const LEVELS: [(&str, &[&str]); 4] = [
             "bootstrap clock_offset codes content control findable firewall near otlp \
              protocol_handle published reports resolve run survey",
             "start",
+            "internal",
         ],
     ),
 ];

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use peerglass_core::{Message, Peer};
 use peerglass_lab::Scenario;
+use peerglass_lab::internal::CheckpointsExt;
 use peerglass_lab::subject::{Checkpoints, Heard, Seen, Subject};
 use peerglass_lab::summary::{Amount, Measure};
 use peerglass_lab::units::{Share, Span};

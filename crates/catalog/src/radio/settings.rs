@@ -3,7 +3,7 @@
 use std::f64::consts::PI;
 use std::time::Duration;
 
-use peerglass_core::quantity::{Notation, Quantity};
+use peerglass_core::internal::quantity::{Notation, Quantity};
 use peerglass_lab::Scenario;
 use peerglass_lab::units::{Rate, Size, Span};
 use peerglass_sim::Link;

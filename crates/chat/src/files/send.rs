@@ -7,7 +7,8 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use data_encoding::HEXLOWER;
-use peerglass_core::{Cx, Key, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Cx, Key, Time};
 
 use super::{IDLE_TIMEOUT, OFFER_LIFETIME, Progress, TICK, has_elapsed, safe_name};
 use crate::Chat;

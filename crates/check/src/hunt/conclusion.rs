@@ -4,8 +4,8 @@ use core::time::Duration;
 
 use super::runner::{Runner, Stop};
 use crate::gap::Gap;
+use crate::internal::script::Cue;
 use crate::path::Trace;
-use crate::script::Cue;
 use crate::search::report::{Aborted, Broken, Exploration, Report};
 use crate::system::System;
 

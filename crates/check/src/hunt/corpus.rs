@@ -14,7 +14,7 @@ use peerglass_core::Rng;
 
 use super::runner::Runner;
 use crate::hasher::FastHash;
-use crate::script::Cue;
+use crate::internal::script::Cue;
 use crate::system::System;
 
 /// The fraction of runs that start from the initial state.

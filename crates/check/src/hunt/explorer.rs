@@ -46,7 +46,7 @@ impl Explorer {
         let totals = &runner.totals;
         let rng = &mut self.rng;
         let skips_ticks = totals.has_ticks && totals.runs >= PLAIN_RUNS && totals.runs % 2 == 1;
-        let corpus = match skips_ticks || !runner.world.system.has_comparable_states() {
+        let corpus = match skips_ticks || !runner.world.system.hooks().has_comparable_states() {
             true => &mut self.of_messages,
             false => &mut self.of_states,
         };

@@ -27,8 +27,8 @@ use super::runner::{InFlight, Runner, Stop};
 use super::shrink::shrink;
 use super::strategy::LONGEST_TIMER;
 use crate::gap::Gap;
+use crate::internal::script::{Act, Cue, Origin};
 use crate::partition::Partitions;
-use crate::script::{Act, Cue, Origin};
 use crate::search::report::{Aborted, Exploration};
 use crate::system::{InjectedFault, Invariant, System};
 
@@ -41,7 +41,7 @@ const TIMER_ROUNDS: usize = 3;
 /// The event budget of those extensions. A heartbeat can fire a million times before a daily timer.
 const TIMER_EVENTS: usize = 5_000;
 
-/// A counterexample, with the texts of [`System::message_text`] and [`System::timer_text`].
+/// A counterexample, with the texts of `Hooks::message_text` and `Hooks::timer_text`.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Recorded {
@@ -118,7 +118,7 @@ fn lacks_kind<S: System>(
     recorded: &Recorded,
     missed: &[usize],
 ) -> bool {
-    let texts = (runner.world.messages()).map(|it| runner.world.system.message_text(it));
+    let texts = (runner.world.messages()).map(|it| runner.world.system.hooks().message_text(it));
     let sent: BTreeSet<String> = texts.map(|text| kind(&text).to_owned()).collect();
     let is_message = |index: &&usize| recorded.cues[**index].act.clone().origin_mut().is_some();
     let messages = missed.iter().filter(is_message);
@@ -329,7 +329,8 @@ impl<'r> Matcher<'r> {
         for _ in 0..MAX_INSERTED {
             let timers = &runner.local(cue.peer).timers;
             let system = runner.world.system;
-            let has_text = |index: &u32| system.timer_text(timers.get(*index as usize)) == text;
+            let has_text =
+                |index: &u32| system.hooks().timer_text(timers.get(*index as usize)) == text;
             if let Some(found) = timers
                 .enabled()
                 .filter(has_text)
@@ -383,7 +384,7 @@ fn fire_pending<S: System>(runner: &mut Runner<'_, '_, S>) -> Result<(), Stop<S:
 
 fn text_of<S: System>(runner: &Runner<'_, '_, S>, flight: &InFlight) -> String {
     let message = &runner.world.packet(flight.packet).message;
-    runner.world.system.message_text(message)
+    runner.world.system.hooks().message_text(message)
 }
 
 /// Returns the start of a message's text that names its kind: up to the end of the first word, or

@@ -9,11 +9,11 @@ use super::options::Hunt;
 use super::settle::Stuck;
 use crate::gap::{Gap, Gaps};
 use crate::hasher::FastHash;
+use crate::internal::script::{Act, Cue, Origin, Partition};
 use crate::local::Local;
 use crate::path::Trace;
 use crate::row::{Fingerprint, Row};
 use crate::sampler::{self, Sampler};
-use crate::script::{Act, Cue, Origin, Partition};
 use crate::search::report::{Injected, LongRuns};
 use crate::system::{Invariant, System};
 use crate::world::{Action, Taken, World};
@@ -37,7 +37,7 @@ pub(super) enum Stop<E> {
 
 impl<E> Stop<E> {
     pub(super) fn is_interrupt(&self, system: &impl System<Error = E>) -> bool {
-        matches!(self, Stop::Failed(why) if system.is_interrupt(why))
+        matches!(self, Stop::Failed(why) if system.hooks().is_interrupt(why))
     }
 }
 
@@ -174,7 +174,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     /// Frees all states. The current run is then invalid.
     pub(super) fn forget(&mut self) {
         let system = self.world.system;
-        system.forget();
+        system.hooks().forget();
         let old = core::mem::replace(&mut self.world, World::new(system, self.options.model));
         self.totals.calls += old.calls();
         self.world.gaps = old.gaps;
@@ -266,8 +266,12 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         self.run = Run::new(&mut self.world);
         self.log.clear();
         self.world.failed = None;
-        self.has_stateful_invariants =
-            self.world.system.reset_invariants().map_err(Stop::Failed)?;
+        self.has_stateful_invariants = self
+            .world
+            .system
+            .hooks()
+            .reset_invariants()
+            .map_err(Stop::Failed)?;
         Ok(())
     }
 
@@ -407,7 +411,13 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         if self.world.locals().saturating_mul(largest.unwrap_or(0)) > MAX_BYTES {
             return Err(Stop::Cut(Some(Gap::Duration)));
         }
-        match self.world.system.has_time_left().map_err(Stop::Failed)? {
+        match self
+            .world
+            .system
+            .hooks()
+            .has_time_left()
+            .map_err(Stop::Failed)?
+        {
             true => Ok(()),
             false => Err(Stop::Cut(Some(Gap::Interrupted))),
         }

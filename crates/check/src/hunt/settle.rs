@@ -18,8 +18,8 @@ use peerglass_core::Rng;
 use super::burst::Burst;
 use super::runner::{Runner, Stop};
 use crate::gap::Gap;
+use crate::internal::script::{Act, Cue};
 use crate::row::Fingerprint;
-use crate::script::{Act, Cue};
 use crate::system::System;
 
 /// A run that repeats no state fails once an invariant has stayed violated for `STALL_FIRINGS`
@@ -291,7 +291,7 @@ impl<S: System> Runner<'_, '_, S> {
 
     /// Returns whether no timer can change anything.
     pub(super) fn is_at_rest(&mut self) -> Result<bool, S::Error> {
-        if !self.world.system.has_comparable_states() {
+        if !self.world.system.hooks().has_comparable_states() {
             return Ok(self.next_timer().is_none());
         }
         self.world.is_at_rest(&self.run.row)

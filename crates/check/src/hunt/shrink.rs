@@ -7,7 +7,7 @@ use core::mem::discriminant;
 
 use super::runner::{Runner, Stop};
 use crate::gap::Gap;
-use crate::script::{Act, Cue, Partition};
+use crate::internal::script::{Act, Cue, Partition};
 use crate::search::report::Injected;
 use crate::system::System;
 

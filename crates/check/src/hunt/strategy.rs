@@ -23,8 +23,8 @@ use peerglass_core::Rng;
 
 use super::runner::{InFlight, Runner};
 use crate::gap::{MAX_EMITTED, MAX_TIMERS};
+use crate::internal::script::{Act, Cue};
 use crate::partition::{Partition, Partitions};
-use crate::script::{Act, Cue};
 use crate::system::{InjectedFault, System};
 
 /// Longer timers never fire, because unbounded backoff would overflow.

@@ -13,8 +13,8 @@ use super::burst::Burst;
 use super::runner::{Runner, Stop};
 use super::strategy::{Kind, any, draw_kinds};
 use crate::gap::Gap;
+use crate::internal::script::{Act, Cue};
 use crate::partition::Partition;
-use crate::script::{Act, Cue};
 use crate::system::{InjectedFault, System};
 
 /// The ratio of events spent on short runs to events spent on full-length runs.

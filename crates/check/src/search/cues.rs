@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::internal::script::{Act, Cue, Origin};
 use crate::path::{Detail, Moment, Trace, What};
-use crate::script::{Act, Cue, Origin};
 use crate::system::{InjectedFault, System};
 
 /// Returns the script of a run of the exhaustive search.

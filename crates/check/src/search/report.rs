@@ -4,8 +4,8 @@ use core::fmt::{self, Debug};
 use core::time::Duration;
 
 use crate::gap::{Gap, Gaps};
+use crate::internal::script::Cue;
 use crate::path::{Detail, GlobalEvents, Moment, Trace};
-use crate::script::Cue;
 use crate::system::{InjectedFault, System};
 use crate::world::Action;
 

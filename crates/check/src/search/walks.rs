@@ -1,4 +1,4 @@
-//! Random walks among the visited states, for an [`Auditor`](crate::audit::Auditor).
+//! Random walks among the visited states, for an [`Auditor`](crate::internal::audit::Auditor).
 //!
 //! The search keeps one path to each state. A wrong assumption that two states are equal shows only
 //! on the other paths, so a walk takes any transition.
@@ -25,7 +25,7 @@ impl<S: System> Search<'_, '_, S> {
     pub(super) fn audit_walks(&mut self, covered: Option<u32>) {
         let system = self.world.system;
         let first = (self.nodes.iter()).position(|it| it.depth as usize >= system.peers());
-        let Some(first) = first.filter(|_| system.auditor().is_some()) else {
+        let Some(first) = first.filter(|_| system.hooks().auditor().is_some()) else {
             return;
         };
         let budget = sampler::budget(self.world.calls(), self.steps);
@@ -34,7 +34,7 @@ impl<S: System> Search<'_, '_, S> {
             let start = first + rng.index(self.nodes.len() - first) * (number % 2) as usize;
             match self.walk(start as u32, covered, &mut rng) {
                 Ok(log) => sampler.offer(&self.world, &log, budget),
-                Err(why) if system.is_interrupt(&why) => return,
+                Err(why) if system.hooks().is_interrupt(&why) => return,
                 // The failing call is beyond the bounds at which the search has stopped.
                 Err(_) => {}
             }

@@ -1,8 +1,8 @@
-//! The log of a run in interned form, and its conversion for an [`Auditor`](crate::audit::Auditor).
+//! The log of a run in interned form, and its conversion for an [`Auditor`](crate::internal::audit::Auditor).
 
 use super::{Call, Step, World};
-use crate::audit::{Audited, Change, Ending, Invocation};
 use crate::gap::MAX_TIMERS;
+use crate::internal::audit::{Audited, Change, Ending, Invocation};
 use crate::path::Trace;
 use crate::row::Row;
 use crate::system::{Event, Outcome, System, View};
@@ -35,7 +35,7 @@ impl Taken {
 impl<S: System> World<'_, S> {
     /// Gives a run to the system's auditor. It has ended with a violation, an error or neither.
     pub(crate) fn audit(&self, log: &[Taken], says: Option<&str>, error: Option<&S::Error>) {
-        let Some(auditor) = self.system.auditor() else {
+        let Some(auditor) = self.system.hooks().auditor() else {
             return;
         };
         let steps = Vec::from_iter(log.iter().map(|taken| Audited {

@@ -1,9 +1,9 @@
 //! Converts a step into a [`Moment`], which holds values instead of indices.
 
 use super::{Action, Step, World};
+use crate::internal::script::Act;
 use crate::path::{Detail, Moment, Trace, What};
 use crate::row::Row;
-use crate::script::Act;
 use crate::system::{InjectedFault, System};
 
 impl<S: System> World<'_, S> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::{Args, value_parser};
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::blocking;
+use peerglass_files::internal::{FilesExt, blocking};
 use peerglass_files::{CollectOptions, Files, Inbox, Upload};
 use peerglass_node::rate::Amount;
 use serde_json::json;

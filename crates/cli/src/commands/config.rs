@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use peerglass_files::internal::FilesExt;
 use peerglass_files::{Setting, Settings};
 use serde_json::json;
 

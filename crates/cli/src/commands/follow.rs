@@ -3,6 +3,7 @@
 use clap::Args;
 use indicatif::HumanBytes;
 use peerglass_files::Publisher;
+use peerglass_files::internal::FilesExt;
 
 use crate::args::{DataArgs, NodeArgs};
 use crate::failure::Failure;

@@ -9,10 +9,12 @@ use std::io::{self, BufRead, BufReader, IsTerminal, Stdin, Write};
 use std::sync::{LazyLock, Mutex, PoisonError};
 
 use indicatif::HumanBytes;
-use peerglass_core::pasted;
+use peerglass_core::internal::pasted;
 use peerglass_core::plain::{lines, one_line};
 use peerglass_core::text::Decoder;
-use peerglass_files::internal::{Accept, Delivery, Query, Seeding, read_text};
+use peerglass_files::internal::{
+    Accept, Delivery, FilesExt, GetOptionsExt, Query, Seeding, read_text,
+};
 use peerglass_files::{Fetched, GetOptions, Offer, SharedFile};
 use peerglass_node::ticket::{Ticket, TicketError};
 use serde_json::json;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{Accept, Daemon, Query, bin_notice};
+use peerglass_files::internal::{Accept, Daemon, FilesExt, Query, bin_notice};
 use peerglass_files::{GetOptions, Kept, KeptState, Options};
 
 use crate::args::GetArgs;

@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::ErrorExt;
 use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::merge::Survey;
 use peerglass_trace::{Row, RunHeader};

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::FilesExt;
 use peerglass_files::{Neighbor, Offer};
 
 use crate::args::ListArgs;

@@ -70,5 +70,6 @@ pub(crate) fn copy_to_output(mut file: File) -> Result<(), Failure> {
 /// that the data has arrived.
 fn flush_output() -> io::Result<()> {
     io::stdout().flush()?;
-    crate::platform::output_file()?.map_or(Ok(()), |file| peerglass_store::sync_all(&file))
+    crate::platform::output_file()?
+        .map_or(Ok(()), |file| peerglass_store::internal::sync_all(&file))
 }

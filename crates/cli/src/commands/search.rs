@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::FilesExt;
 use peerglass_files::{Match, SearchOptions};
 
 use crate::args::NodeArgs;

@@ -17,9 +17,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{self, Piped, Plan, Purpose, Server, Snapshot, Step, Watch};
+use peerglass_files::internal::{
+    self, FilesExt, Piped, Plan, Purpose, Server, Snapshot, Step, Watch,
+};
 use peerglass_files::{Files, Hash, Share, ShareOptions};
 use peerglass_node::Node;
+use peerglass_node::internal::NodeExt;
 use tokio::sync::SetOnce;
 
 use self::receivers::Receivers;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::Collection;
+use peerglass_files::internal::{Collection, FilesExt};
 use peerglass_files::{Audience, Entry, EntryKind, Visibility};
 
 use crate::args::UnshareArgs;

@@ -4,6 +4,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use indicatif::{HumanBytes, HumanDuration};
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::FilesExt;
 use peerglass_files::{Kept, PeerStats, Transfer, TransferState};
 use serde_json::Value;
 

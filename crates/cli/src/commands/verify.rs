@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::Args;
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::FilesExt;
 use peerglass_files::{Damage, DamagedFile, Verified};
 use peerglass_store::disk::lost_blocks;
 

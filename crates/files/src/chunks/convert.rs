@@ -30,11 +30,10 @@ pub struct Exported {
     pub bytes: u64,
 }
 
-#[doc(hidden)]
 impl Files {
     /// Restores each file in `folder` and passes it to `keep` with its name. A corrupt file does
     /// not stop the others.
-    pub fn import_chunks(
+    pub(crate) fn import_chunks(
         &self,
         folder: &Path,
         scratch: &Path,
@@ -49,7 +48,7 @@ impl Files {
         for listed in files {
             let doing = || format!("store {}", one_line(&listed.name));
             let mut import = |entry: Entry| {
-                let path = scratch.join(peerglass_store::storable_name(entry.name()));
+                let path = scratch.join(peerglass_store::internal::storable_name(entry.name()));
                 let mut file = File::create(&path).while_doing(doing)?;
                 chunks.restore(&entry, &mut file).while_doing(doing)?;
                 drop(file);
@@ -72,7 +71,7 @@ impl Files {
 
     /// Writes the copy `what`, or all copies, into `folder`. Each file of a directory becomes
     /// an entry.
-    pub fn export_chunks(
+    pub(crate) fn export_chunks(
         &self,
         what: Option<&Path>,
         folder: &Path,

@@ -12,6 +12,7 @@ pub(crate) mod session;
 mod targets;
 
 use peerglass_node::codes::Code;
+use peerglass_node::internal::CodeExt;
 
 use crate::error::{Error, While};
 

@@ -24,7 +24,7 @@ impl Query {
     /// Parses arguments. The words of a code may be separate arguments. One path becomes a part of
     /// the query, and several are returned.
     pub fn with_paths(source: &str, rest: &[String]) -> Result<(Self, Vec<String>), Error> {
-        let bare = peerglass_core::pasted::trim(source);
+        let bare = peerglass_core::internal::pasted::trim(source);
         let is_number = !bare.is_empty() && bare.bytes().all(|byte| byte.is_ascii_digit());
         let (source, rest) = match is_number {
             true => ([&[source.to_owned()], rest].concat().join(" "), &[][..]),

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use peerglass_core::plain::one_line;
 use peerglass_node::codes::{Code as ShortCode, Event};
+use peerglass_node::internal::{CodeExt, CodesExt};
 use peerglass_node::reports::{Claim, Reply, Stage as Outcome};
 use peerglass_node::{CodeError, Codes};
 

@@ -4,6 +4,7 @@
 //! A receiver that seeds also needs one node to serve everything it has fetched.
 
 use peerglass_node::codes::Code;
+use peerglass_node::internal::{CodeExt, NodeExt};
 
 use super::redemption::id;
 use crate::error::Error;

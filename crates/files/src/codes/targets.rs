@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use peerglass_core::plain::{is_obeyed, one_line};
 use peerglass_store::download::outputs_collide;
-use peerglass_store::storable_name;
+use peerglass_store::internal::storable_name;
 use peerglass_store::unixfs::safe_name;
 use peerglass_store::update::Records;
 

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use peerglass_node::internal::NodeExt;
 use peerglass_store::parse_cid;
 
 use super::keeper::Keeper;

@@ -1,6 +1,7 @@
 //! Restores the state that an earlier daemon saved in the data directory.
 
 use peerglass_node::Ticket;
+use peerglass_node::internal::NodeExt;
 use peerglass_store::disk::RootKind;
 use peerglass_store::{Cid, parse_cid};
 

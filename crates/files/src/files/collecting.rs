@@ -78,14 +78,12 @@ impl Files {
     }
 
     /// Sets the options of a command's handle that starts no node.
-    #[doc(hidden)]
-    pub fn with_options(self, options: Options) -> Self {
+    pub(crate) fn with_options(self, options: Options) -> Self {
         Self::new(self.dir, options, None, self.mode)
     }
 
     /// Returns the number of uploads to a link that are running.
-    #[doc(hidden)]
-    pub fn running_uploads(&self, link: &str) -> usize {
+    pub(crate) fn running_uploads(&self, link: &str) -> usize {
         self.collector(link).map_or(0, |it| it.running())
     }
 

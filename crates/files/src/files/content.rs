@@ -165,16 +165,15 @@ impl Files {
     }
 }
 
-#[doc(hidden)]
 impl Files {
     /// As [`Files::list`], but keeps the entries of the other stores if one cannot be read.
-    pub fn list_readable(&self) -> Result<(Vec<Entry>, Result<(), Error>), Error> {
+    pub(crate) fn list_readable(&self) -> Result<(Vec<Entry>, Result<(), Error>), Error> {
         warn_if_unreadable(self.dir.path(), &self.dir.reporter);
         Ok(Stores::open(&self.dir, Collection::Shares)?.list())
     }
 
     /// As [`Files::unshare`] or [`Files::discard`].
-    pub fn remove_each(
+    pub(crate) fn remove_each(
         &self,
         from: Collection,
         what: &[PathBuf],
@@ -193,18 +192,26 @@ impl Files {
     }
 
     /// As [`Files::verify`].
-    pub fn verify_each(&self, what: &[PathBuf], emit: Emit<'_, Verified>) -> Result<(), Error> {
+    pub(crate) fn verify_each(
+        &self,
+        what: &[PathBuf],
+        emit: Emit<'_, Verified>,
+    ) -> Result<(), Error> {
         verify(&self.dir, what, emit)
     }
 
     /// As [`Files::repair`].
-    pub async fn repair_each(&self, what: &[PathBuf], report: OnRepair<'_>) -> Result<(), Error> {
+    pub(crate) async fn repair_each(
+        &self,
+        what: &[PathBuf],
+        report: OnRepair<'_>,
+    ) -> Result<(), Error> {
         let (files, _guard) = self.operation()?;
         repair(&files.dir, &self.launcher, what, report).await
     }
 
     /// Sets the quota if one is given, and returns the usage.
-    pub fn quota(&self, quota: Option<Quota>) -> Result<Usage, Error> {
+    pub(crate) fn quota(&self, quota: Option<Quota>) -> Result<Usage, Error> {
         dispatch(&self.dir, &Request::Quota(quota))
     }
 }

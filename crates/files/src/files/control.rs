@@ -87,46 +87,46 @@ fn both_limits(up: Option<u64>, down: Option<u64>, doing: &str) -> Result<RateLi
     })
 }
 
-#[doc(hidden)]
 impl Files {
     /// Returns whether a process serves the directory, without waiting for an answer from it.
     #[must_use]
-    pub fn is_served(&self) -> bool {
+    pub(crate) fn is_served(&self) -> bool {
         self.dir.is_served()
     }
 
     /// As [`Files::status`], but `None` if no process serves the directory.
-    pub fn status_if_served(&self) -> Result<Option<Status>, Error> {
+    pub(crate) fn status_if_served(&self) -> Result<Option<Status>, Error> {
         self.dir.status()
     }
 
     /// Changes the limits of the process that serves the directory, and returns the new limits.
+    #[doc(hidden)]
     pub fn limit(&self, limits: RateLimits) -> Result<Option<Value>, Error> {
         let answer = self.dir.ask(&Request::Limit(limits))?;
         Ok(answer.and_then(|mut items| items.pop()))
     }
 
     /// Changes the limits of the daemon, and of later ones.
-    pub fn keep_limit(&self, limits: RateLimits) -> Result<(), Error> {
+    pub(crate) fn keep_limit(&self, limits: RateLimits) -> Result<(), Error> {
         let answer = self.dir.ask(&Request::KeepLimit(limits));
         let answer = answer.map_err(|why| explain_old_daemon(why, KEEPING_LIMITS))?;
         answer.map(drop).ok_or_else(no_daemon_keeps_limits)
     }
 
     /// Returns the status of every process that serves from the directory, as it was sent.
-    pub fn status_of_all(&self) -> Result<Answers, Error> {
+    pub(crate) fn status_of_all(&self) -> Result<Answers, Error> {
         warn_if_unreadable(self.dir.path(), &self.dir.reporter);
         query_all(&self.dir, &Request::Status, "look at the node")
     }
 
     /// Changes the limits of every process that serves from the directory. The answers are the new
     /// limits.
-    pub fn limit_all(&self, limits: RateLimits) -> Result<Answers, Error> {
+    pub(crate) fn limit_all(&self, limits: RateLimits) -> Result<Answers, Error> {
         query_all(&self.dir, &Request::Limit(limits), "change the limits")
     }
 
     /// Describes why the process with `status` serves other peers than this handle, if it does.
-    pub fn mismatch(&self, status: &Status) -> Result<Option<&'static str>, Error> {
+    pub(crate) fn mismatch(&self, status: &Status) -> Result<Option<&'static str>, Error> {
         let options = &self.launcher.options;
         let is_anywhere = status.network == crate::anywhere::NETWORK;
         Ok(if is_anywhere != options.is_anywhere() {
@@ -151,7 +151,7 @@ impl Files {
     }
 
     /// Stops the daemon, and waits until it has released the data directory.
-    pub fn stop_daemon(&self) -> Result<(), Error> {
+    pub(crate) fn stop_daemon(&self) -> Result<(), Error> {
         let dir = &self.dir;
         let doing = "stop the node";
         let is_any_nested = || dir.nested().iter().any(DataDir::is_served);

@@ -138,10 +138,9 @@ impl Files {
     }
 }
 
-#[doc(hidden)]
 impl Files {
     /// As [`Files::follow`] or, without `who`, [`Files::following`].
-    pub async fn follow_each(
+    pub(crate) async fn follow_each(
         &self,
         who: Option<(&str, Option<&str>)>,
         emit: Emit<'_, Publisher>,
@@ -158,7 +157,7 @@ impl Files {
     }
 
     /// As [`Files::search`], but fails with `NotFound` if nothing matches.
-    pub async fn search_each(
+    pub(crate) async fn search_each(
         &self,
         words: &[String],
         options: &SearchOptions,
@@ -169,7 +168,7 @@ impl Files {
     }
 
     /// As [`Files::nearby`]. Returns how many machines were asked.
-    pub async fn nearby_each(
+    pub(crate) async fn nearby_each(
         &self,
         timeout: Duration,
         emit: Emit<'_, Neighbor>,
@@ -179,7 +178,10 @@ impl Files {
     }
 
     /// Returns the multiaddrs of the relays, whose keys are pinned in the data directory.
-    pub async fn resolve_relays(&self, peers: &Connectivity) -> Result<Vec<Multiaddr>, Error> {
+    pub(crate) async fn resolve_relays(
+        &self,
+        peers: &Connectivity,
+    ) -> Result<Vec<Multiaddr>, Error> {
         resolve_relays(peers, self.dir.path(), &self.dir.reporter).await
     }
 }

@@ -89,8 +89,7 @@ impl Files {
     }
 
     /// As [`Files::get_with`]. `out` defaults to the content's name, and `-` is standard output.
-    #[doc(hidden)]
-    pub fn get_each<'a>(
+    pub(crate) fn get_each<'a>(
         &'a self,
         query: Query,
         out: Option<&'a Path>,
@@ -126,8 +125,7 @@ impl Files {
     }
 
     /// As [`Files::contents`].
-    #[doc(hidden)]
-    pub fn contents_of(
+    pub(crate) fn contents_of(
         &self,
         query: Query,
         only: Vec<String>,

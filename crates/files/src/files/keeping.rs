@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use peerglass_node::codes::Code as ShortCode;
-use peerglass_store::storable_name;
+use peerglass_node::internal::CodeExt;
+use peerglass_store::internal::storable_name;
 
 use super::{Files, push_to};
 use crate::codes::query::Query;
@@ -50,8 +51,7 @@ impl Files {
     }
 
     /// Redeems a code, and chooses the targets as [`Files::get_each`] does.
-    #[doc(hidden)]
-    pub fn prepare_handover<'a>(
+    pub(crate) fn prepare_handover<'a>(
         &'a self,
         query: Query,
         out: Option<&'a Path>,
@@ -76,8 +76,7 @@ impl Files {
     }
 
     /// Hands the downloads to the node that serves the directory.
-    #[doc(hidden)]
-    pub fn hand_over(
+    pub(crate) fn hand_over(
         &self,
         Handover(requests): Handover,
         daemon: Daemon,

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use peerglass_node::Node;
+use peerglass_store::internal::DiskStoreExt;
 
 use super::{Files, Mode, State};
 use crate::daemon::{self, Background};
@@ -44,8 +45,7 @@ pub(super) struct OwnNode {
 
 impl Files {
     /// Starts a node, and returns it with a new handle that owns it.
-    #[doc(hidden)]
-    pub async fn serve(&self, purpose: Purpose) -> Result<Server, Error> {
+    pub(crate) async fn serve(&self, purpose: Purpose) -> Result<Server, Error> {
         let mut dir = self.dir.clone();
         let mut scratch = None;
         if purpose == Purpose::TemporaryShares {

@@ -90,14 +90,12 @@ impl Files {
     }
 
     /// Checks `paths`, and whether other processes of the directory serve or list them.
-    #[doc(hidden)]
-    pub fn plan(&self, paths: &[&Path], options: ShareOptions) -> Result<Plan, Error> {
+    pub(crate) fn plan(&self, paths: &[&Path], options: ShareOptions) -> Result<Plan, Error> {
         Plan::new(&self.dir, paths, &self.launcher.options, options)
     }
 
     /// Hands the shares to the node that serves the directory.
-    #[doc(hidden)]
-    pub fn submit(
+    pub(crate) fn submit(
         &self,
         plan: &Plan,
         daemon: Daemon,
@@ -113,8 +111,7 @@ impl Files {
     }
 
     /// Watches the transfers of a code, even after the handle is closed.
-    #[doc(hidden)]
-    pub fn watch(&self, code: &str) -> Result<Watch, Error> {
+    pub(crate) fn watch(&self, code: &str) -> Result<Watch, Error> {
         let dir = self.dir_with_node()?;
         let code = parse_code(code)?;
         Ok(Watch { dir, code })

@@ -5,8 +5,8 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use peerglass_core::internal::{pasted, redact};
 use peerglass_core::plain::one_line;
-use peerglass_core::{pasted, redact};
 use peerglass_node::{Listing, PeerInfo, Ticket, ticket};
 use peerglass_store::disk::FINDABLE;
 use peerglass_store::{Cid, parse_cid, private};

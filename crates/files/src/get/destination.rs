@@ -14,7 +14,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use peerglass_node::{Arrival, Available, Get, GetError, Node, Shortfall};
+use peerglass_node::internal::{Arrival, Available, NodeExt, Shortfall};
+use peerglass_node::{Get, GetError, Node};
 use peerglass_store::download::{LeftOut, Reason, Scope};
 use peerglass_store::update::{
     Bin, Hashed, Mark, Origin, Record, Records, Spare, Tree, Update, UpdateError, under,

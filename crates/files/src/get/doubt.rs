@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use peerglass_core::escape::word;
+use peerglass_core::internal::escape::word;
 use peerglass_store::update::Doubt;
 
 use crate::error::{Code, Error};

@@ -4,8 +4,9 @@ use std::path::Path;
 use std::{fs, io};
 
 use peerglass_store::import::measure;
+use peerglass_store::internal::flush_path;
 use peerglass_store::update::Hashed;
-use peerglass_store::{Cid, HashKind, flush_path};
+use peerglass_store::{Cid, HashKind};
 
 use crate::report::{Reporter, Stage};
 

@@ -3,9 +3,11 @@
 use std::path::Path;
 
 use peerglass_core::plain::one_line;
-use peerglass_node::{Get, Shortfall};
+use peerglass_node::Get;
+use peerglass_node::internal::Shortfall;
 use peerglass_store::DiskStore;
 use peerglass_store::download::{self, Reason};
+use peerglass_store::internal::DiskStoreExt;
 
 use super::Fetched;
 use crate::error::{Code, Error, Lines};

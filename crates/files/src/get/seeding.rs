@@ -6,6 +6,7 @@
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Node, PeerInfo};
 use peerglass_store::disk::RootKind;
 use tokio::time::{sleep, timeout};

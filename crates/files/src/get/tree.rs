@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use peerglass_node::{Arrival, GetError, Node, PeerInfo, Stopped};
+use peerglass_node::internal::{Arrival, NodeExt};
+use peerglass_node::{GetError, Node, PeerInfo, Stopped};
 use peerglass_store::ReadError;
 use peerglass_store::export::ExportError;
 use peerglass_store::update::{Filter, Tree, Walk};

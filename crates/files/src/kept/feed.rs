@@ -15,7 +15,8 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
-use peerglass_core::backoff;
+use peerglass_core::internal::backoff;
+use peerglass_node::internal::NodeExt;
 use peerglass_node::published::Publication;
 use peerglass_node::reports::PeerId;
 use peerglass_node::{Network, Node, Notice, PeerInfo};

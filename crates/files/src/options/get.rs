@@ -76,17 +76,15 @@ impl GetOptions {
     }
 
     /// Makes the fetch go on serving afterwards. A handle's own node does that anyway.
-    #[doc(hidden)]
     #[must_use]
-    pub fn seeding(mut self, seeding: Option<Seeding>) -> Self {
+    pub(crate) fn seeding(mut self, seeding: Option<Seeding>) -> Self {
         self.seeding = seeding;
         self
     }
 
     /// Sets the maximum number of missing entries that an error names. Default: all.
-    #[doc(hidden)]
     #[must_use]
-    pub fn max_named(mut self, entries: Option<usize>) -> Self {
+    pub(crate) fn max_named(mut self, entries: Option<usize>) -> Self {
         self.max_named = entries;
         self
     }

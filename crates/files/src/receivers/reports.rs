@@ -5,6 +5,7 @@
 
 use std::time::{Duration, Instant};
 
+use peerglass_node::internal::NodeExt;
 use peerglass_node::reports::{Incoming, PeerId, Report, Stage};
 use peerglass_store::Cid;
 use peerglass_store::disk::{Root, RootKind};

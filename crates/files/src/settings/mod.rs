@@ -97,8 +97,7 @@ impl Settings {
     }
 
     /// Parses the contents of a file.
-    #[doc(hidden)]
-    pub fn parse(contents: &str) -> Result<Self, Error> {
+    pub(crate) fn parse(contents: &str) -> Result<Self, Error> {
         text::parse(contents).blaming_input(|| "read the settings".to_owned())
     }
 

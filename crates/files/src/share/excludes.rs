@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use peerglass_core::escape::word;
+use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
+use peerglass_store::ImportOptions;
 use peerglass_store::import::measure_except;
-use peerglass_store::{ImportOptions, lasting_identity};
+use peerglass_store::internal::lasting_identity;
 
 use super::moved::patterns_for_moved;
 use super::sharing;

@@ -11,6 +11,7 @@ pub(crate) mod plan;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Network, Node, Ticket};
 use peerglass_store::import::measure_except;
 use peerglass_store::update::is_bin;

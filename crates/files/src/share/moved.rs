@@ -3,8 +3,9 @@
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
+use peerglass_store::ImportOptions;
 use peerglass_store::import::measure_except;
-use peerglass_store::{ImportOptions, lasting_identity};
+use peerglass_store::internal::lasting_identity;
 
 use crate::error::{Error, While};
 use crate::patterns::{excluder, literal};

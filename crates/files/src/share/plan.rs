@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use peerglass_core::plain::one_line;
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Node, Ticket};
 use peerglass_store::unixfs::safe_name;
 

@@ -9,6 +9,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use futures::{Stream, stream};
 use peerglass_core::plain::one_line;
+use peerglass_node::internal::LimitExt;
 use peerglass_store::export::ExportError;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::JoinHandle;

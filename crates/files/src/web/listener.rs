@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use peerglass_node::interfaces::best_on_lan;
+use peerglass_node::internal::interfaces::best_on_lan;
 use ring::digest::{SHA256, digest};
 use tokio::net::TcpListener;
 

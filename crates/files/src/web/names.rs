@@ -2,7 +2,7 @@
 //! Microsoft's "Naming Files, Paths, and Namespaces".
 
 use peerglass_core::plain::is_obeyed;
-use peerglass_store::for_windows;
+use peerglass_store::internal::for_windows;
 
 /// The longest extension, in bytes, that is kept when a name is shortened.
 const LONGEST_EXTENSION: usize = 32;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use peerglass_core::stored_text::Impossible;
+use peerglass_core::internal::stored_text::Impossible;
 use serde_json::Value;
 
 use crate::history::shown;

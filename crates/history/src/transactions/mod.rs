@@ -24,7 +24,7 @@ mod reads;
 mod registers;
 mod table;
 
-use peerglass_core::stored_text::Impossible;
+use peerglass_core::internal::stored_text::Impossible;
 use serde_json::Value;
 
 use crate::checker::{Budget, CheckError};

@@ -18,6 +18,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use peerglass_core::{Effect, Key, Peer, PeerKeys, Protocol, Rng};
+use peerglass_sim::internal::AlteredExt;
 use peerglass_sim::{Adversary, Altered};
 
 use crate::forgery;

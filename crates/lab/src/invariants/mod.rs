@@ -36,7 +36,7 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
 
-use peerglass_core::escape;
+use peerglass_core::internal::escape;
 use peerglass_trace::Recorder;
 use thiserror::Error;
 

@@ -114,9 +114,8 @@ impl Members {
 
 impl Scenario {
     /// Returns the members of the `[[group]]` with this name under `seed`, if there is one.
-    #[doc(hidden)]
     #[must_use]
-    pub fn members(&self, group: &str, seed: u64) -> Option<Vec<Peer>> {
+    pub(crate) fn members(&self, group: &str, seed: u64) -> Option<Vec<Peer>> {
         let members = Groups::new(self, seed).by_name.remove(group)?;
         Some(members.iter().collect())
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::{Protocol, Time};
+use peerglass_sim::internal::WatchedSimulationExt;
 use peerglass_sim::invariants::{Conservation, NoPanic, Silence};
 use peerglass_sim::{Invariant, Violation, Watch};
 use peerglass_trace::Recorder;

@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use peerglass_core::codec::PacketView;
 use peerglass_core::{Describe, Peer, Time};
+use peerglass_sim::internal::{Detailed, Intervention, Sieve, SimulationExt, WatchedSimulationExt};
 use peerglass_sim::queue::Stamp;
-use peerglass_sim::{Detailed, Frames, Interception, Intervention, Sieve, Violation};
-use peerglass_trace::internal::OperationTimes;
+use peerglass_sim::{Frames, Interception, Violation};
+use peerglass_trace::internal::{CauseExt, OperationTimes};
 use peerglass_trace::journal::Focus;
 
 use super::amendment::{self, Difference};

@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
+use peerglass_check::internal::script::Act;
 use peerglass_check::native::dice;
 use peerglass_check::path::{Detail, What};
-use peerglass_check::script::Act;
 use peerglass_check::search::Exploration;
 use peerglass_check::{Event, InjectedFault, Moment};
 use peerglass_core::Peer;
+use peerglass_core::internal::stored_text::TurnText;
 
 use super::checked::{Checked, one_line};
 use crate::scenario::order::{Happens, Turn};
@@ -16,38 +17,11 @@ use crate::scenario::order::{Happens, Turn};
 /// Replays the next event of a run, and returns whether it has the same result as in the search.
 pub(super) type Replayer<'a, Y> = &'a mut dyn FnMut(&Turn, &Moment<Y>) -> bool;
 
-/// The suffix that describes a loss which is part of a crash, and not a separate fault.
-pub(super) const LOST_IN_CRASH: &str = "is lost with its sender";
-
-/// The text before the links of a partition that dropped a message. Such a loss is not a separate
-/// fault.
-pub(super) const PARTITIONED: &str = "is lost in a partition";
-
-/// The suffix of the first event that the replay does not repeat exactly. Python's `recheck` never
-/// passes such a run.
-const DIVERGES: &str = "; the replay diverges here";
-
-// `describe` writes these and `described_sends` reads them: `Turn` has no field for effects.
-const SENDS: &str = " sends ";
-const RECEIVER: &str = " to p";
-const REPORTS: &str = " reports ";
-
-/// Returns whether the model checker could not replay this event. [`Turn`] is a released type, so
-/// it cannot gain a field, and the divergence is marked in its description.
+/// Returns whether the model checker could not replay this event. Python's `recheck` never passes
+/// such a run.
 #[must_use]
 pub fn has_diverged(turn: &Turn) -> bool {
-    turn.says.ends_with(DIVERGES)
-}
-
-/// Returns the name and the receiver of each message that the description of `turn` lists.
-#[must_use]
-pub fn described_sends(turn: &Turn) -> Vec<(&str, u32)> {
-    let sends = turn.says.split(SENDS).skip(1);
-    Vec::from_iter(sends.filter_map(|text| {
-        let (message, to) = text.split(REPORTS).next()?.rsplit_once(RECEIVER)?;
-        let to: u32 = to.trim_end_matches(',').parse().ok()?;
-        Some((message.split(' ').next()?, to))
-    }))
+    TurnText::new(&turn.says).has_diverged()
 }
 
 /// Converts a run to a replayable order of events, each with a description.
@@ -124,7 +98,7 @@ pub(super) fn to_order<Y: Checked>(
         let has_panicked = moment.after.as_ref().and_then(Y::panic).is_some();
         is_up[me] = (is_up[me] || what == Happens::Up) && what != Happens::Crash && !has_panicked;
         if !has_diverged && !replay(&turn, moment) {
-            turn.says.push_str(DIVERGES);
+            TurnText::mark_diverged(&mut turn.says);
             has_diverged = true;
         }
         order.push(turn);
@@ -132,7 +106,7 @@ pub(super) fn to_order<Y: Checked>(
     order
 }
 
-/// Describes an event and the peer's reaction. [`described_sends`] reads the result.
+/// Describes an event and the peer's reaction.
 fn describe<Y: Checked>(
     moment: &Moment<Y>,
     detail: &Detail,
@@ -162,9 +136,9 @@ fn describe<Y: Checked>(
             let from = Peer(*from as u32);
             let message = one_line(message);
             match moment.surprise {
-                _ if detail.is_cut_off => format!("{message} from {from} to {me} {LOST_IN_CRASH}"),
+                _ if detail.is_cut_off => TurnText::lost_in_crash(&message, from, me),
                 _ if detail.is_partitioned => {
-                    format!("{message} from {from} to {me} {PARTITIONED} {links}")
+                    TurnText::lost_in_partition(&message, from, me, links)
                 }
                 Some(InjectedFault::Lost) => format!("{message} from {from} to {me} is lost"),
                 _ if !is_up => format!("{message} from {from} is lost: {me} is down"),
@@ -175,15 +149,6 @@ fn describe<Y: Checked>(
             }
         }
     };
-    let sent = moment.sent.iter();
-    let sent = sent.map(|(to, message)| format!("{SENDS}{}{RECEIVER}{to}", one_line(message)));
-    let emitted = moment
-        .told
-        .iter()
-        .map(|event| format!("{REPORTS}{}", one_line(event)));
-    let effects: Vec<String> = sent.chain(emitted).collect();
-    match &effects[..] {
-        [] => what,
-        effects => format!("{what}:{}", effects.join(",")),
-    }
+    let sent = moment.sent.iter().map(|(to, it)| (*to, one_line(it)));
+    TurnText::print(what, sent, moment.told.iter().map(|it| one_line(it)))
 }

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use peerglass_check::native::{Input, Life, Place};
 use peerglass_core::{Describe, Effect, Peer, PeerKeys, Protocol, Time};
+use peerglass_sim::internal::record_state;
 use peerglass_sim::invariants::Shown;
-use peerglass_sim::{Frames, record_state, said};
+use peerglass_sim::{Frames, said};
 use peerglass_trace::{Cause, DropCause, Journal, Recorder, Totals, What};
 
 use super::external;

@@ -13,6 +13,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 use std::time::Duration;
 
+use peerglass_check::internal::Hooks;
 use peerglass_check::native::{ReadsClock, dice};
 use peerglass_check::{Event, Gap, Gaps, Outcome, System};
 use peerglass_core::{Describe, Fields, Peer};
@@ -136,8 +137,8 @@ impl System for Histories {
         self.reads_clock
     }
 
-    fn has_comparable_states(&self) -> bool {
-        false
+    fn hooks(&self) -> &dyn Hooks<Self> {
+        self
     }
 
     fn handle(
@@ -198,6 +199,12 @@ impl System for Histories {
         let gaps = &mut Gaps::new();
         let outcome = self.call((peer, Some(state)), Duration::ZERO, 0, Input::Crash, gaps)?;
         Ok(Some(outcome.state))
+    }
+}
+
+impl Hooks<Self> for Histories {
+    fn has_comparable_states(&self) -> bool {
+        false
     }
 }
 

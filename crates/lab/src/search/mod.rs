@@ -50,6 +50,7 @@ use std::sync::Arc;
 use peerglass_check::native::ReadsClock;
 use peerglass_check::search::Exploration;
 use peerglass_check::{Gap, Moment, Native, View, explore_under};
+use peerglass_core::internal::stored_text::TurnText;
 use peerglass_core::{Describe, Peer, Protocol};
 use peerglass_trace::Off;
 
@@ -59,7 +60,7 @@ use crate::scenario::Scenario;
 use crate::subject::Subject;
 use crate::subject_adapter::SubjectAdapter;
 use checked::{Checked, one_line};
-use counterexample::{LOST_IN_CRASH, PARTITIONED, Replayer, to_order};
+use counterexample::{Replayer, to_order};
 use executor::{OrderExecutor, commands_of};
 use external::ExternalInvariants;
 use history::{Histories, Output};
@@ -395,9 +396,7 @@ impl fmt::Display for Found {
         for (turn, number) in self.order.iter().zip(1..) {
             write!(f, "\n{number:4}  {}", turn.says)?;
             let is_fault = matches!(turn.what, Happens::Crash | Happens::Loss | Happens::Copy);
-            // `Turn` is a released type without a field for a loss that is part of a crash or a
-            // partition, so this reads its description.
-            if is_fault && !turn.says.ends_with(LOST_IN_CRASH) && !turn.says.contains(PARTITIONED) {
+            if is_fault && !TurnText::new(&turn.says).is_part_of_fault() {
                 f.write_str("   (a fault)")?;
             }
         }

@@ -8,6 +8,7 @@ use std::iter::successors;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use peerglass_check::internal::{InputExt, LifeExt};
 use peerglass_check::native::{self, Life, Place};
 use peerglass_check::{Gaps, Outcome};
 use peerglass_core::{Effect, Peer, Protocol, Time};

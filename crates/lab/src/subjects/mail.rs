@@ -9,7 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use peerglass_core::stored_text::PeerText;
+use peerglass_core::internal::stored_text::PeerText;
 use peerglass_core::{Key, Peer, Time};
 use peerglass_mail::{
     Command, Config, Draft, Event, Id, Mail, Message, PublicKey, State, Strangers, Wire,

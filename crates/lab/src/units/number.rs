@@ -1,7 +1,7 @@
 //! Exact parsing and formatting of numbers with units. `"1.5 s"` is exactly 1,500,000,000
 //! nanoseconds, without floating-point error, so values round-trip.
 
-use peerglass_core::quantity::{Notation, Quantity};
+use peerglass_core::internal::quantity::{Notation, Quantity};
 
 /// A number multiplied by the factor of its unit.
 pub(crate) struct Scaled {

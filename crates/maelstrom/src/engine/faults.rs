@@ -1,6 +1,6 @@
 //! Applies the faults of the nemesis to the network and the nodes' processes.
 
-use peerglass_core::stored_text::PeerText;
+use peerglass_core::internal::stored_text::PeerText;
 use peerglass_record::What;
 
 use super::{Engine, Event, NodeState, RngStream, Stop};

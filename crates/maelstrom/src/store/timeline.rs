@@ -1,7 +1,7 @@
 //! [`Timeline`]: a page with one column per worker, in which concurrent operations overlap.
 
 use peerglass_core::Time;
-use peerglass_core::escape;
+use peerglass_core::internal::escape;
 
 use crate::workloads::{HistoryPoint, Operation, Outcome, preview};
 

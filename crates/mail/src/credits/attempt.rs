@@ -3,7 +3,8 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use peerglass_core::{Time, backoff};
+use peerglass_core::Time;
+use peerglass_core::internal::backoff;
 
 use super::ticket::AccessTicket;
 use crate::interface::Tag;

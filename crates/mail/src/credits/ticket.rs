@@ -12,7 +12,8 @@ use core::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
-use peerglass_core::{Time, pasted};
+use peerglass_core::Time;
+use peerglass_core::internal::pasted;
 use thiserror::Error;
 
 use crate::envelope::Id;

@@ -21,8 +21,8 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::internal::Alarm;
-use peerglass_core::{Cx, Time, backoff};
+use peerglass_core::internal::{Alarm, backoff};
+use peerglass_core::{Cx, Time};
 
 use super::adverts::link;
 use super::clients::Gateway;

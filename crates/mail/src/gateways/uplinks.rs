@@ -9,7 +9,8 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::{Cx, Peer, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Cx, Peer, Time};
 
 use super::adverts::{MAX_ROUTES, damped_rtt, is_loop_free, link};
 use super::wire::{Change, HELLO_EXCHANGE_BYTES, Hello, Packet, Update};

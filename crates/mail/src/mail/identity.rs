@@ -52,9 +52,8 @@ impl Mail {
     }
 
     /// Replaces the identity of a peer that has not started yet by an existing Ed25519 secret key.
-    #[doc(hidden)]
     #[must_use]
-    pub fn with_identity(self, secret: &[u8; 32]) -> Self {
+    pub(crate) fn with_identity(self, secret: &[u8; 32]) -> Self {
         let secret = Secret::new(secret);
         let old = self.identity;
         Self::with(Identity::new(secret, old.pool, old.ring, old.name, 0))
@@ -72,17 +71,15 @@ impl Mail {
 
     /// Marks the identity of a peer that has not started yet as anonymous. The mark is saved with
     /// the key, so that the driver can refuse to run it on plain transports.
-    #[doc(hidden)]
     #[must_use]
-    pub fn anonymous(mut self) -> Self {
+    pub(crate) fn anonymous(mut self) -> Self {
         self.identity.is_anonymous = true;
         self
     }
 
     /// Returns whether a saved identity is anonymous. `None`: there is no identity.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_anonymous(saved: &Saved) -> Option<bool> {
+    pub(crate) fn is_anonymous(saved: &Saved) -> Option<bool> {
         let plain = saved.get("secret").map(|_| false);
         saved.get(ANONYMOUS_SECRET).map(|_| true).or(plain)
     }
@@ -95,9 +92,8 @@ impl Mail {
     }
 
     /// Returns the addresses of all transports, as [`crate::Command::Hints`] has set them.
-    #[doc(hidden)]
     #[must_use]
-    pub fn hints(&self) -> &[Hint] {
+    pub(crate) fn hints(&self) -> &[Hint] {
         &self.identity.hints
     }
 }

@@ -44,9 +44,8 @@ impl Mail {
 
     /// Returns whether a saved identity has been in a group. Started without a group, it would
     /// announce its card unencrypted, and deliver the messages that are queued for former members.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_member(saved: &Saved) -> bool {
+    pub(crate) fn is_member(saved: &Saved) -> bool {
         saved.get(ROW).is_some()
     }
 

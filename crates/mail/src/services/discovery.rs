@@ -7,8 +7,8 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use peerglass_core::internal::Alarm;
-use peerglass_core::{Cx, Time, backoff};
+use peerglass_core::internal::{Alarm, backoff};
+use peerglass_core::{Cx, Time};
 
 use super::query::Search;
 use super::record::Rejection;

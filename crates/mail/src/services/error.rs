@@ -72,9 +72,8 @@ impl ServiceError {
     }
 
     /// Returns the error for a peer that has stopped, possibly during a call.
-    #[doc(hidden)]
     #[must_use]
-    pub fn stopped(message: String) -> Self {
+    pub(crate) fn stopped(message: String) -> Self {
         Self {
             may_have_run: true,
             ..Self::new(ServiceErrorKind::Stopped, message)

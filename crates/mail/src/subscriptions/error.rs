@@ -49,9 +49,8 @@ impl TopicError {
     }
 
     /// Returns the error for a peer that has stopped.
-    #[doc(hidden)]
     #[must_use]
-    pub fn stopped(message: String) -> Self {
+    pub(crate) fn stopped(message: String) -> Self {
         Self::new(TopicErrorKind::Stopped, message, None)
     }
 

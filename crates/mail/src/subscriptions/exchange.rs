@@ -20,8 +20,8 @@ mod rows;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use peerglass_core::internal::Alarm;
-use peerglass_core::{Cx, Saved, Time, backoff};
+use peerglass_core::internal::{Alarm, backoff};
+use peerglass_core::{Cx, Saved, Time};
 
 use super::drops::DropReason;
 use super::pulls::Digests;

@@ -207,7 +207,7 @@ pub(super) fn builder<'a>(
     seed: [u8; 32],
 ) -> Option<Builder<'a>> {
     let ephemeral = Entropy::new(seed).seed();
-    peerglass_core::noise::builder(pattern, prologue, &identity.noise_secret, ephemeral)
+    peerglass_core::internal::noise::builder(pattern, prologue, &identity.noise_secret, ephemeral)
 }
 
 /// Returns the next message of a handshake.

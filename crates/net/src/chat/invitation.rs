@@ -18,7 +18,8 @@ use std::net::{IpAddr, SocketAddr};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use peerglass_core::{Key, pasted};
+use peerglass_core::Key;
+use peerglass_core::internal::pasted;
 use peerglass_mail::Card;
 use peerglass_node::{Multiaddr, Reach};
 use thiserror::Error;

@@ -28,6 +28,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use peerglass_chat::internal::ChatExt;
 use peerglass_chat::lines::Oddity;
 use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Posts, Stage, Who};
 use peerglass_core::{Cx, Peer, Protocol, Saved, Time, Told};

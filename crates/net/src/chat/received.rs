@@ -4,7 +4,8 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use peerglass_store::{flush_path, private, storable_name};
+use peerglass_store::internal::{flush_path, storable_name};
+use peerglass_store::private;
 
 /// Maximum number of files with the same name, which are distinguished by a number.
 const MAX_SAME_NAME: u32 = 1_000;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
 
-use peerglass_core::{pasted, redact};
+use peerglass_core::internal::{pasted, redact};
 use peerglass_mail::{Card, Hint, PublicKey, card};
 use peerglass_node::Multiaddr;
 

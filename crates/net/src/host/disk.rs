@@ -10,8 +10,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use peerglass_core::{Name, Protocol, Save, Time};
-use peerglass_mail::paging::Rows;
+use peerglass_mail::internal::paging::Rows;
 use peerglass_node::blocking;
+use peerglass_store::internal::SavedFileExt;
 use peerglass_store::{SavedError, SavedFile};
 use peerglass_wired::runtime::Output;
 

@@ -4,8 +4,9 @@ use std::fmt;
 
 use bytes::Bytes;
 use peerglass_mail::endpoint::{self, Headers, Priority};
-use peerglass_mail::subscriptions::Delivery;
-use peerglass_mail::{Command, Id, Letter, PublicKey, flow};
+use peerglass_mail::internal::flow;
+use peerglass_mail::internal::subscriptions::Delivery;
+use peerglass_mail::{Command, Id, Letter, PublicKey};
 use tokio::sync::{mpsc, watch};
 use tracing::{debug, info, warn};
 

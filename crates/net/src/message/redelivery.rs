@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use peerglass_core::backoff;
+use peerglass_core::internal::backoff;
 
 use super::Received;
 

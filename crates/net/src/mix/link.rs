@@ -8,7 +8,8 @@ use std::io;
 use std::time::Duration;
 
 use peerglass_core::codec::SimulatedPeers;
-use peerglass_core::{Codec, Peer, noise};
+use peerglass_core::internal::noise;
+use peerglass_core::{Codec, Peer};
 use peerglass_mix::{Entry, Message, Wire};
 use snow::{HandshakeState, StatelessTransportState};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

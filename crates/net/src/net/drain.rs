@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use peerglass_mail::endpoint;
-use peerglass_mail::subscriptions::{Reply, Request};
+use peerglass_mail::internal::subscriptions::{Reply, Request};
 
 use super::{Net, Stopped};
 

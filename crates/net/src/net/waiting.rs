@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use peerglass_mail::{PublicKey, endpoint, flow};
+use peerglass_mail::internal::flow;
+use peerglass_mail::{PublicKey, endpoint};
 
 use super::{Net, SendError, Sent};
 use crate::dispatcher::Call;

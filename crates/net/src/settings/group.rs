@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 
 use peerglass_mail::endpoint::Group;
 use peerglass_node::Invitation;
+use peerglass_node::internal::InvitationExt;
 
 use super::Settings;
 use crate::error::SettingsError;

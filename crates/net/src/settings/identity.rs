@@ -9,6 +9,8 @@ use std::path::Path;
 use peerglass_core::Saved;
 use peerglass_mail::Mail;
 use peerglass_mail::endpoint::Endpoint;
+use peerglass_mail::internal::MailExt;
+use peerglass_store::internal::SavedFileExt;
 use peerglass_store::{SavedFile, private};
 
 use crate::error::{OpenError, SettingsError};

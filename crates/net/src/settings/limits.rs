@@ -3,15 +3,15 @@
 //! `longest` is the maximum size of a message, and `room` that of the outbox, both in bytes.
 
 use peerglass_mail::Config;
+use peerglass_mail::internal::ConfigExt;
 
 use super::Settings;
 use crate::error::SettingsError;
 
 impl Settings {
     /// Returns what [`Self::start`] warns of, for programs without a `tracing` subscriber.
-    #[doc(hidden)]
     #[must_use]
-    pub fn warning(&self) -> Option<String> {
+    pub(crate) fn warning(&self) -> Option<String> {
         let longest = self.config.longest;
         let limit = self.config.max_message();
         let why = match limit == self.config.room {

@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::fmt;
 
-use peerglass_core::redact;
+use peerglass_core::internal::redact;
 use serde::de::{self, DeserializeOwned, DeserializeSeed, MapAccess, SeqAccess, Visitor};
 
 /// Maximum size of a YAML document in bytes, before and after its aliases are expanded.

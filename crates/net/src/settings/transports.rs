@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use peerglass_core::redact;
+use peerglass_core::internal::redact;
 use peerglass_node::{Multiaddr, Node, Options};
 use serde::Deserialize;
 

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use peerglass_mail::subscriptions::{Publish, cost};
+use peerglass_mail::internal::subscriptions::{Publish, cost};
 
 /// Maximum size in bytes of a batch of several publications, and of all unsent batches.
 const MAX_BATCH: usize = 24 << 10;

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use peerglass_mail::Letter;
 use peerglass_mail::endpoint::Headers;
-use peerglass_mail::subscriptions::Delivery;
+use peerglass_mail::internal::subscriptions::Delivery;
 
 #[derive(Default)]
 pub(super) struct Unread {

@@ -23,8 +23,9 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
-use peerglass_core::backoff;
+use peerglass_core::internal::backoff;
 use peerglass_mail::TransportInfo;
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Node, Options, PeerInfo};
 use peerglass_store::private;
 use tokio::sync::{Semaphore, mpsc};

@@ -24,8 +24,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use peerglass_core::{Peer, Rng};
-use peerglass_mail::dialling::Request::{MaxKeys, MaxPeers};
 use peerglass_mail::endpoint::Request;
+use peerglass_mail::internal::dialling::Request::{MaxKeys, MaxPeers};
 use peerglass_record::Off;
 use test_support::{seeds, sized};
 

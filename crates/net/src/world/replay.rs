@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use peerglass_core::Peer;
 use peerglass_record::{Capture, Record, Recorder, RunHeader};
+use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::{Builder, Replay, ReplayError, Selection};
 use thiserror::Error;
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use peerglass_core::Peer;
 use peerglass_mail::endpoint::Group;
+use peerglass_mail::internal::MailExt;
 use peerglass_mail::pacing::Report;
 use peerglass_mail::{Command, Config, Hint, Path, Places, Strangers, TransportInfo, endpoint};
 

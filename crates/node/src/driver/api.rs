@@ -2,9 +2,11 @@
 
 use peerglass_core::{Peer, Shown};
 use peerglass_kad::Target;
+use peerglass_stack::internal::StackExt;
 use peerglass_stack::{Command, Privacy, Rejection, Tag};
 use peerglass_store::Cid;
 use peerglass_trace::{Capture, Cause};
+use peerglass_transfer::internal::TransferExt;
 use peerglass_transfer::{Ledger, Transfer};
 use peerglass_wired::AnyPeer;
 use tokio::sync::mpsc;

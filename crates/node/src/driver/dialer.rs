@@ -18,7 +18,9 @@ use libp2p::core::ConnectedPoint;
 use libp2p::swarm::dial_opts::DialOpts;
 use libp2p::swarm::{ConnectionId, DialError};
 use libp2p::{Multiaddr, PeerId, Swarm, ping};
-use peerglass_core::{Peer, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::internal::stored_text::LinkUpText;
+use peerglass_core::{Peer, Time};
 use peerglass_trace::{Cause, What};
 use tokio::sync::oneshot;
 
@@ -287,7 +289,7 @@ impl Dialer {
         };
         env.log.note_at(now, Cause::NONE, |_| What::LinkUp {
             peer,
-            detail: format!("{direction} {address} of {id}").into(),
+            detail: LinkUpText::print(direction, &address, id).into(),
         });
         let link = Connection {
             id: connection,

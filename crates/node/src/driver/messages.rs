@@ -4,6 +4,7 @@ use libp2p::PeerId;
 use peerglass_core::{Peer, Protocol};
 use peerglass_kad::wire::response_from_wire;
 use peerglass_kad::{self as kad};
+use peerglass_stack::internal::StackExt;
 use peerglass_stack::{Command, Message, Tag};
 use peerglass_store::Cid;
 use peerglass_trace::{Cause, What};

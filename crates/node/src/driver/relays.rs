@@ -19,7 +19,8 @@ use libp2p::core::transport::ListenerId;
 use libp2p::multiaddr::Protocol;
 use libp2p::relay::client::Event;
 use libp2p::{Multiaddr, Swarm};
-use peerglass_core::{Peer, Time, backoff};
+use peerglass_core::internal::backoff;
+use peerglass_core::{Peer, Time};
 use tokio::sync::oneshot;
 
 use super::connections::Connections;

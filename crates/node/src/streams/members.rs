@@ -14,8 +14,9 @@ use std::time::Duration;
 
 use futures::AsyncWriteExt;
 use libp2p::StreamProtocol;
+use peerglass_core::Peer;
+use peerglass_core::internal::backoff;
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_bytes_field, put_frame};
-use peerglass_core::{Peer, backoff};
 use peerglass_stack::{INTRODUCTIONS, Tag};
 use peerglass_store::Cid;
 use tokio::sync::oneshot;

@@ -10,8 +10,9 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use peerglass_check::Gap;
+use peerglass_core::internal::stored_text::TurnText;
 use peerglass_lab::hunt::{Drawing, Hunt, Watcher};
-use peerglass_lab::internal::{described_sends, has_diverged, hunt_externally, invariant_names};
+use peerglass_lab::internal::{has_diverged, hunt_externally, invariant_names};
 use peerglass_lab::invariants::Invariants;
 use peerglass_lab::search::Options;
 use peerglass_lab::{RunError, Scenario};
@@ -73,7 +74,7 @@ pub(crate) fn follow_order(
     let invariants = Invariants::all();
     result.set_item("invariants", invariant_names(&scenario, &invariants, false))?;
     let order = scenario.order().iter();
-    let described = order.map(|turn| (has_diverged(turn), described_sends(turn)));
+    let described = order.map(|turn| (has_diverged(turn), TurnText::new(&turn.says).sends()));
     result.set_item("described", Vec::from_iter(described))?;
     with_invariants(scenario, judge, |scenario| {
         let seed = scenario.seed;

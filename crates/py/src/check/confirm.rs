@@ -5,7 +5,7 @@
 //! for none of them. It notes the first [`Difference`], and `peerglass._search.classes` then starts
 //! over with fewer shortcuts, or reports a gap.
 
-use peerglass_check::audit::{Audited, Auditor, Ending};
+use peerglass_check::internal::audit::{Audited, Auditor, Ending};
 use pyo3::prelude::*;
 
 use super::fresh::{FreshPeers, Stop};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use peerglass_check::audit::{Change, Invocation};
+use peerglass_check::internal::audit::{Change, Invocation};
 use peerglass_check::{Event, Gaps, Outcome, System, View};
 use pyo3::prelude::*;
 

@@ -4,7 +4,8 @@ use std::cell::RefCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use peerglass_check::audit::{Auditor, Invocation};
+use peerglass_check::internal::Hooks;
+use peerglass_check::internal::audit::{Auditor, Invocation};
 use peerglass_check::path::{Detail, What};
 use peerglass_check::{Event, Gap, Gaps, Moment, Outcome, System, View};
 use peerglass_core::Rng;
@@ -561,6 +562,52 @@ impl System for ClassSystem {
         ))
     }
 
+    fn hooks(&self) -> &dyn Hooks<Self> {
+        self
+    }
+
+    fn invocation(
+        &self,
+        peer: usize,
+        ask: usize,
+        told: &mut dyn Iterator<Item = &EventData>,
+    ) -> Option<EventData> {
+        self.histories.as_ref()?;
+        Some(order::invocation(self.ask_number(peer, ask)?, told))
+    }
+
+    fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {
+        if self.replays.is_some() {
+            return Python::attach(|py| {
+                let object = self.object(py, peer, Some(state))?;
+                let names = self.class.survives(peer as u32).iter();
+                let values = names.filter_map(|it| Some((it, object.getattr(it.as_str()).ok()?)));
+                let saved = values.map(|(name, value)| {
+                    let what = format!("`{name}` of p{peer}, which survives a crash,");
+                    Ok((Data::Text(name.clone()), Data::of(&value, &what)?))
+                });
+                Ok(Some(Data::Map(saved.collect::<PyResult<_>>()?)))
+            });
+        }
+        let Data::Map(attributes) = state else {
+            return Ok(None);
+        };
+        let survives = |(name, _): &&(Data, Data)| match name {
+            Data::Text(name) => self.class.survives(peer as u32).contains(name),
+            _ => false,
+        };
+        // A serializable value is restored from its serialized form, as in the simulator. Any other
+        // value is kept unchanged.
+        let saved = |(name, value): &(Data, Data)| {
+            let saved = Python::attach(|py| Data::of(&value.to_python(py)?, ""));
+            (name.clone(), saved.unwrap_or_else(|_| value.clone()))
+        };
+        let survivors = attributes.iter().filter(survives).map(saved);
+        Ok(Some(Data::Map(survivors.collect())))
+    }
+}
+
+impl Hooks<Self> for ClassSystem {
     fn check_answers(
         &self,
         peers: &[View<'_, Self>],
@@ -582,26 +629,12 @@ impl System for ClassSystem {
         Ok(())
     }
 
-    fn invocation(
-        &self,
-        peer: usize,
-        ask: usize,
-        told: &mut dyn Iterator<Item = &EventData>,
-    ) -> Option<EventData> {
-        self.histories.as_ref()?;
-        Some(order::invocation(self.ask_number(peer, ask)?, told))
-    }
-
     fn is_interrupt(&self, why: &PyErr) -> bool {
         let is_interrupt = is_interrupt(why);
         if is_interrupt {
             *self.interrupt.borrow_mut() = Some(Python::attach(|py| why.clone_ref(py)));
         }
         is_interrupt || self.has_diverged()
-    }
-
-    fn auditor(&self) -> Option<&dyn Auditor<Self>> {
-        Some(self)
     }
 
     fn forget(&self) {
@@ -639,33 +672,7 @@ impl System for ClassSystem {
         text_of(replays::shown_timer(timer))
     }
 
-    fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {
-        if self.replays.is_some() {
-            return Python::attach(|py| {
-                let object = self.object(py, peer, Some(state))?;
-                let names = self.class.survives(peer as u32).iter();
-                let values = names.filter_map(|it| Some((it, object.getattr(it.as_str()).ok()?)));
-                let saved = values.map(|(name, value)| {
-                    let what = format!("`{name}` of p{peer}, which survives a crash,");
-                    Ok((Data::Text(name.clone()), Data::of(&value, &what)?))
-                });
-                Ok(Some(Data::Map(saved.collect::<PyResult<_>>()?)))
-            });
-        }
-        let Data::Map(attributes) = state else {
-            return Ok(None);
-        };
-        let survives = |(name, _): &&(Data, Data)| match name {
-            Data::Text(name) => self.class.survives(peer as u32).contains(name),
-            _ => false,
-        };
-        // A serializable value is restored from its serialized form, as in the simulator. Any other
-        // value is kept unchanged.
-        let saved = |(name, value): &(Data, Data)| {
-            let saved = Python::attach(|py| Data::of(&value.to_python(py)?, ""));
-            (name.clone(), saved.unwrap_or_else(|_| value.clone()))
-        };
-        let survivors = attributes.iter().filter(survives).map(saved);
-        Ok(Some(Data::Map(survivors.collect())))
+    fn auditor(&self) -> Option<&dyn Auditor<Self>> {
+        Some(self)
     }
 }

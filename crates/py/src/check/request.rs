@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use peerglass_check::hunt::{Hunt, Recorded};
-use peerglass_check::script::Cue;
+use peerglass_check::internal::script::Cue;
 use peerglass_check::search::Injected;
 use peerglass_check::{InjectedFault, Limits, Model};
 use peerglass_lab::hunt::{FaultKind, FaultKindError};

@@ -10,6 +10,7 @@ mod link;
 use std::path::PathBuf;
 
 use peerglass_net::connect::{ConnectError, ErrorKind};
+use peerglass_net::internal::SettingsExt;
 use peerglass_net::{Settings, SettingsError};
 use pyo3::prelude::*;
 

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use futures::future::{BoxFuture, Either, FutureExt, Shared, select};
 use peerglass_net::Net;
+use peerglass_net::internal::{NetExt, ServerExt};
 use peerglass_net::services::{
     Change, CircuitBreaker, Health, Providers, Query, Retry, Server, Service,
 };

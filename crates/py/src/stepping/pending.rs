@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use peerglass_core::Time;
-use peerglass_sim::Intervention;
+use peerglass_sim::internal::Intervention;
 use peerglass_sim::queue::Stamp;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;

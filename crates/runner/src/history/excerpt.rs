@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use peerglass_history::{History, Operation, Verdict};
-use peerglass_trace::replay::{Bar, Replay};
+use peerglass_trace::internal::{Bar, ReplayExt};
+use peerglass_trace::replay::Replay;
 
 /// The maximum numbers of operations and clients shown, unless the anomaly itself has more.
 const MAX_OPERATIONS: usize = 20;

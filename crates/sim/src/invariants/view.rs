@@ -149,9 +149,8 @@ impl<P: Protocol, H> View<'_, P, H> {
 
     /// Returns whether a delivery is pending that [`View::in_flight`] does not count: a message
     /// that a Byzantine peer delays, or a notification that a peer is unreachable.
-    #[doc(hidden)]
     #[must_use]
-    pub fn has_delayed_deliveries(&self) -> bool {
+    pub(crate) fn has_delayed_deliveries(&self) -> bool {
         let mut has_any = false;
         let mut inspect = |peer: u32, pending: &Pending<P, H>| {
             let slot = self.slot(Peer(peer)).filter(|slot| slot.state == State::Up);

@@ -175,8 +175,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
     /// Runs the state checks that are due, then the next event. Returns false after a violation, or
     /// if there is no event up to and including `limit`, in which case the clock advances to
     /// `limit`.
-    #[doc(hidden)]
-    pub fn step_watched(&mut self, limit: Time) -> bool {
+    pub(crate) fn step_watched(&mut self, limit: Time) -> bool {
         self.log.recorder.seed = self.world.seed;
         while self.log.recorder.violation.is_none() {
             let next_check = self.log.recorder.next;
@@ -202,8 +201,7 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
 
     /// Executes the rules, joins, faults and commands that are scheduled for this instant, ahead of
     /// its messages and timers. Invariants see them as one event.
-    #[doc(hidden)]
-    pub fn carry_out_watched(&mut self) {
+    pub(crate) fn carry_out_watched(&mut self) {
         self.log.recorder.seed = self.world.seed;
         self.execute_requests();
         if self.log.recorder.is_eager {
@@ -213,8 +211,10 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, Watch<P, H, R>> {
 
     /// Applies an intervention, such as dropping a message in flight. Invariants see it as one
     /// event. Returns false if its message, timer or partition does not exist.
-    #[doc(hidden)]
-    pub fn intervene_watched(&mut self, intervention: crate::Intervention) -> bool {
+    pub(crate) fn intervene_watched(
+        &mut self,
+        intervention: crate::intervene::Intervention,
+    ) -> bool {
         self.log.recorder.seed = self.world.seed;
         let is_done = self.intervene(intervention);
         if is_done && self.log.recorder.is_eager {

@@ -160,9 +160,8 @@ impl DiskStore {
     }
 
     /// Returns a reference that lives until all clones are dropped and the directory is unlocked.
-    #[doc(hidden)]
     #[must_use]
-    pub fn lock_held(&self) -> Weak<()> {
+    pub(crate) fn lock_held(&self) -> Weak<()> {
         Arc::downgrade(&self.inner.lock_held)
     }
 

@@ -62,8 +62,11 @@ impl DiskStore {
 
     /// As [`DiskStore::find_for_others`], but a block of at most `small` bytes in a user's file is
     /// read at once. That costs little more than to check the file, and saves a second lookup.
-    #[doc(hidden)]
-    pub fn find_or_read(&self, cid: &Cid, small: u32) -> Result<(Local, Option<Bytes>), ReadError> {
+    pub(crate) fn find_or_read(
+        &self,
+        cid: &Cid,
+        small: u32,
+    ) -> Result<(Local, Option<Bytes>), ReadError> {
         let Some(place) = self.inner.index.places(cid, 1)?.pop() else {
             return self.find(cid).map(|local| (local, None));
         };

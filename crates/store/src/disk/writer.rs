@@ -52,8 +52,7 @@ impl DiskStore {
     /// A share that `is_temporary` is removed when the store is next opened, so that not even a
     /// crash makes it permanent. An ordinary share of the same content and path, earlier or later,
     /// stays.
-    #[doc(hidden)]
-    pub fn share_as(
+    pub(crate) fn share_as(
         &self,
         path: &Path,
         options: &ImportOptions,

@@ -50,7 +50,7 @@ mod output;
 mod part;
 mod part_check;
 mod place;
-mod plan;
+pub(crate) mod plan;
 mod single_block;
 mod stale;
 mod watch;
@@ -83,9 +83,7 @@ pub(crate) use names::{ListingCache, canonical, is_same_entry, part_path};
 use open_file::OpenFile;
 use output::Output;
 pub use part_check::PartCheck;
-#[doc(hidden)]
-pub use plan::Selection;
-use plan::{Extent, Plan, Role};
+use plan::{Extent, Plan, Role, Selection};
 
 /// Maximum number of a block's positions that are checked for an earlier run's bytes.
 const MAX_LEFTOVER_POSITIONS: usize = 4;
@@ -279,9 +277,8 @@ impl Download {
     }
 
     /// Returns the paths at which a finished download has moved a file or link to the bin.
-    #[doc(hidden)]
     #[must_use]
-    pub fn overwritten(&self) -> Vec<PathBuf> {
+    pub(crate) fn overwritten(&self) -> Vec<PathBuf> {
         self.lock().output.replaced.clone()
     }
 

@@ -80,8 +80,7 @@ fn is_of_any(downloads: &[(DiskStore, Root)], part: &Path) -> Result<bool, Stora
 impl DiskStore {
     /// Returns whether the `.part` of the absolute path `out` is an unfinished download of other
     /// content than `root`. Overwriting replaces no other `.part`.
-    #[doc(hidden)]
-    pub fn has_other_download(&self, root: &Cid, out: &Path) -> Result<bool, StorageError> {
+    pub(crate) fn has_other_download(&self, root: &Cid, out: &Path) -> Result<bool, StorageError> {
         is_of_any(&self.other_downloads(root, out)?, &part_path(out))
     }
 }

@@ -65,9 +65,8 @@ impl PartCheck {
     }
 
     /// Prepares to look for one block of `root` at its position in the file or directory at `path`.
-    #[doc(hidden)]
     #[must_use]
-    pub fn overlap(root: Cid, path: &Path) -> Self {
+    pub(crate) fn overlap(root: Cid, path: &Path) -> Self {
         Self {
             allows_foreign: true,
             ..Self::new(root, path)

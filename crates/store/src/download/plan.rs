@@ -38,7 +38,6 @@ pub(super) const MAX_ROLES: u64 = 1 << 22;
 const MAX_PATH_BYTES: usize = 256 << 20;
 
 /// The entries to write when only part of a directory is downloaded.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Selection {
     /// The selected paths and their ancestors. Never iterated, so hash order is harmless.

@@ -12,7 +12,6 @@ use std::path::Path;
 
 /// Makes a file or directory durable that another program may have written. On Windows, a file
 /// that is read-only or in use cannot be flushed, and is skipped.
-#[doc(hidden)]
 pub fn flush_path(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return sync_directory(path);
@@ -24,7 +23,6 @@ pub fn flush_path(path: &Path) -> io::Result<()> {
 }
 
 /// Makes a file durable. On Windows it must be open for writing.
-#[doc(hidden)]
 pub fn sync_all(file: &File) -> io::Result<()> {
     or_fsync(file, file.sync_all())
 }

@@ -8,7 +8,6 @@ use std::fs::{File, TryLockError};
 use std::path::Path;
 
 /// An advisory lock, held until it is dropped.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Lock(File);
 

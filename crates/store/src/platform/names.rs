@@ -19,7 +19,6 @@ pub(crate) fn is_storable(name: &OsStr) -> bool {
 }
 
 /// Returns a name that a sender suggests, with `_` for what this system reserves.
-#[doc(hidden)]
 #[must_use]
 pub fn storable_name(name: &str) -> String {
     match cfg!(windows) {
@@ -48,7 +47,6 @@ fn suits_windows(name: &str) -> bool {
 }
 
 /// Returns `name` with `_` for what Windows refuses, drops, or treats as a device name.
-#[doc(hidden)]
 #[must_use]
 pub fn for_windows(name: &str) -> String {
     let mut name = name.replace(|it| it < ' ' || r#"<>:"/\|?*"#.contains(it), "_");

@@ -16,9 +16,8 @@ use super::scan::{Found, Progress, Scan};
 use super::spare::{Hashed, Spare};
 use super::staging::Staging;
 use crate::displace::{Bin, Operation};
-use crate::download::{
-    ListingCache, Reason, Scope, Selection, canonical, is_same_entry, part_path,
-};
+use crate::download::plan::Selection;
+use crate::download::{ListingCache, Reason, Scope, canonical, is_same_entry, part_path};
 use crate::error::IoContext;
 use crate::own::is_bin;
 use crate::paths::{is_reachable, under};

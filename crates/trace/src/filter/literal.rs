@@ -7,7 +7,7 @@
 
 use core::fmt;
 
-use peerglass_core::quantity::{Notation, Quantity};
+use peerglass_core::internal::quantity::{Notation, Quantity};
 
 use super::error::{Problem, excerpt};
 use super::lexer::word_length;

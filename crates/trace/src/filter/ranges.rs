@@ -12,9 +12,8 @@ impl Ranges {
     }
 
     /// Returns the numbers from `first` to `last`, inclusive.
-    #[doc(hidden)]
     #[must_use]
-    pub fn between(first: u64, last: u64) -> Self {
+    pub(crate) fn between(first: u64, last: u64) -> Self {
         Self(Vec::from_iter((first <= last).then_some((first, last))))
     }
 

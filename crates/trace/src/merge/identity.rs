@@ -13,6 +13,7 @@
 
 use std::collections::BTreeMap;
 
+use peerglass_core::internal::stored_text::LinkUpText;
 use peerglass_core::{Peer, Value};
 
 use crate::{Kind, Row};
@@ -49,7 +50,7 @@ impl Identities {
                 }
             }
             (Some(Kind::LinkUp), Some(peer)) => {
-                if let Some(id) = row.why.as_deref().and_then(id_in) {
+                if let Some(id) = row.why.as_deref().and_then(LinkUpText::parse) {
                     self.tell(peer, id);
                 }
             }
@@ -69,14 +70,6 @@ impl Identities {
     pub fn id(&self, peer: Peer) -> Option<&str> {
         self.ids.get(&peer).map(String::as_str)
     }
-}
-
-/// Extracts the id from the detail of a `link_up` record.
-fn id_in(detail: &str) -> Option<&str> {
-    let after = |mark| detail.rsplit_once(mark).map(|(_, id)| id);
-    after(" of ")
-        .or_else(|| after("/p2p/"))
-        .filter(|id| !id.is_empty() && id.chars().all(|c| c.is_ascii_alphanumeric()))
 }
 
 #[cfg(test)]
@@ -120,7 +113,7 @@ mod tests {
             "dialled x of a b",
             "/p2p/12D3/p2p-circuit",
         ] {
-            assert_eq!(id_in(detail), None, "{detail}");
+            assert_eq!(LinkUpText::parse(detail), None, "{detail}");
         }
     }
 }

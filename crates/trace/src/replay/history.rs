@@ -7,7 +7,7 @@
 use core::f64::consts::TAU;
 use std::collections::BTreeSet;
 
-use peerglass_core::stored_text::Impossible;
+use peerglass_core::internal::stored_text::Impossible;
 
 use super::model::{Replay, Source};
 use super::tables::{Cursor, Note, NoteKind, Operation, Peer, Row};
@@ -19,7 +19,6 @@ const MAX_LINES: usize = 40;
 const EVENT_SPACING: f64 = 0.001;
 
 /// An operation of a history without times.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Bar {
@@ -37,9 +36,8 @@ pub struct Bar {
 
 impl Replay {
     /// Returns the replay of operations, given in the order of their starts.
-    #[doc(hidden)]
     #[must_use]
-    pub fn of_history(title: &str, bars: &[Bar], warnings: Vec<String>) -> Self {
+    pub(crate) fn of_history(title: &str, bars: &[Bar], warnings: Vec<String>) -> Self {
         let processes: BTreeSet<_> = bars.iter().map(|bar| bar.process).collect();
         let processes = Vec::from_iter(processes);
         let mut replay = Self {
@@ -103,8 +101,7 @@ impl Replay {
     }
 
     /// Adds a checker's explanation at the end of the last operation that it calls impossible.
-    #[doc(hidden)]
-    pub fn add_violation(&mut self, explanation: &str) {
+    pub(crate) fn add_violation(&mut self, explanation: &str) {
         let Some(at) = self.mark_impossible(explanation) else {
             return;
         };

@@ -6,7 +6,7 @@
 
 use std::io::{self, Write};
 
-use peerglass_core::escape;
+use peerglass_core::internal::escape;
 
 use super::model::Replay;
 use super::viewer;

@@ -32,9 +32,8 @@ impl Replay {
 
     /// Returns the document with only the named tables, if names are given. `staging` counts as a
     /// table.
-    #[doc(hidden)]
     #[must_use]
-    pub fn to_json_with(&self, tables: Option<&[String]>) -> String {
+    pub(crate) fn to_json_with(&self, tables: Option<&[String]>) -> String {
         text(&Document(self, Wanted(tables)))
     }
 }
@@ -47,9 +46,8 @@ impl Frame<'_> {
     }
 
     /// Returns the frame with only the named tables, if names are given.
-    #[doc(hidden)]
     #[must_use]
-    pub fn to_json_with(&self, tables: Option<&[String]>) -> String {
+    pub(crate) fn to_json_with(&self, tables: Option<&[String]>) -> String {
         text(&FrameObject(self, Wanted(tables)))
     }
 }

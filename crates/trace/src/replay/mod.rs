@@ -31,8 +31,8 @@
 
 mod build;
 mod drawings;
-mod history;
-mod html;
+pub(crate) mod history;
+pub(crate) mod html;
 mod json;
 mod model;
 mod picture;
@@ -44,10 +44,6 @@ mod viewer;
 pub use build::{Builder, ReplayError, Selection};
 #[doc(hidden)]
 pub use build::{LiveRows, index};
-#[doc(hidden)]
-pub use history::Bar;
-#[doc(hidden)]
-pub use html::player_source;
 pub use model::{Frame, Replay};
 pub use tables::Cursor;
 #[doc(hidden)]

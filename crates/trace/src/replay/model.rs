@@ -119,8 +119,7 @@ impl Replay {
     }
 
     /// Sets the name of each peer's group, which records do not state.
-    #[doc(hidden)]
-    pub fn set_groups(&mut self, group_of: &dyn Fn(peerglass_core::Peer) -> Option<String>) {
+    pub(crate) fn set_groups(&mut self, group_of: &dyn Fn(peerglass_core::Peer) -> Option<String>) {
         for peer in &mut self.peers {
             peer.group = group_of(peerglass_core::Peer(peer.id));
         }

@@ -32,15 +32,13 @@ impl Replay {
     }
 
     /// Returns whether the table `peers` has `peer`.
-    #[doc(hidden)]
     #[must_use]
-    pub fn has_peer(&self, peer: Peer) -> bool {
+    pub(crate) fn has_peer(&self, peer: Peer) -> bool {
         self.peers.iter().any(|known| known.id == peer.0)
     }
 
     /// Adds the drawings of `draw`, as if `peer` had shown them from `start` until `end`.
-    #[doc(hidden)]
-    pub fn draw(
+    pub(crate) fn draw(
         &mut self,
         peer: Peer,
         (start, end): (f64, Option<f64>),

@@ -18,7 +18,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
-use peerglass_core::escape;
+use peerglass_core::internal::escape;
 use peerglass_core::{Key, Peer, Time};
 
 use super::{Change, Link, Topology, Traffic};
@@ -65,8 +65,7 @@ impl Link {
 
 impl Drawing<'_> {
     /// Returns the links, in the order that all formats use.
-    #[doc(hidden)]
-    pub fn edges(&self) -> impl Iterator<Item = Edge> {
+    pub(crate) fn edges(&self) -> impl Iterator<Item = Edge> {
         let edge = |kind, from, to, since| Edge {
             kind,
             from,
@@ -288,8 +287,7 @@ impl Drawing<'_> {
     }
 
     /// Writes node-link JSON with only these links.
-    #[doc(hidden)]
-    pub fn node_link_with(
+    pub(crate) fn node_link_with(
         &self,
         edges: impl Iterator<Item = Edge>,
         out: &mut impl Write,

@@ -52,17 +52,17 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use peerglass_core::stored_text::PeerText;
+use peerglass_core::internal::stored_text::PeerText;
 use peerglass_core::{Key, Peer, Time, Value};
 use rustc_hash::FxHashMap;
 
 use crate::Kind;
 use crate::filter::Look;
-use crate::internal::{SYBIL, chosen_key};
 pub(crate) use blocks::is_index;
 #[doc(hidden)]
 pub use blocks::is_index_block;
 use partition::Partitions;
+use peerglass_record::internal::{SYBIL, chosen_key};
 
 /// The limit on peer numbers. Peers are numbered without gaps, so a record beyond it is bogus.
 const MAX_PEERS: usize = 1 << 28;
@@ -172,8 +172,7 @@ impl Topology {
         "((kind == event && type == mode) || (kind == step && proto == state && type == role))";
 
     /// Adds to the traffic from one peer to another, if traffic is counted.
-    #[doc(hidden)]
-    pub fn count_traffic(&mut self, from: Peer, to: Peer, messages: u64, bytes: i64) {
+    pub(crate) fn count_traffic(&mut self, from: Peer, to: Peer, messages: u64, bytes: i64) {
         if self.counts_traffic {
             for traffic in [self.traffic.entry((from, to)).or_default(), &mut self.total] {
                 traffic.messages += messages;
@@ -282,9 +281,8 @@ impl Topology {
     }
 
     /// Returns whether there is any contact, connection or transfer.
-    #[doc(hidden)]
     #[must_use]
-    pub fn has_links(&self) -> bool {
+    pub(crate) fn has_links(&self) -> bool {
         self.contacts + self.connections.len() + self.transfers.len() > 0
     }
 

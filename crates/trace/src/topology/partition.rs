@@ -16,7 +16,7 @@
 use std::collections::BTreeMap;
 
 use peerglass_core::Peer;
-use peerglass_core::stored_text::LinkText;
+use peerglass_core::internal::stored_text::LinkText;
 use peerglass_record::Ranges;
 
 /// The partitions that are in force.

@@ -27,8 +27,9 @@
 
 use core::time::Duration;
 
+use peerglass_core::Time;
+use peerglass_core::internal::backoff;
 use peerglass_core::protocol::PROGRESS_INTERVAL;
-use peerglass_core::{Time, backoff};
 use peerglass_store::Cid;
 
 use super::{Link, LinkStats, Request};

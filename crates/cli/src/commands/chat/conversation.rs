@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_chat::{Command, Config, Event, Picture, What};
-use peerglass_core::redact;
+use peerglass_core::internal::redact;
+use peerglass_files::internal::ErrorExt;
 use peerglass_net::chat::Notice;
 use tokio::time::{Instant, sleep_until};
 
@@ -25,12 +26,11 @@ use self::refusals::Refusals;
 use super::deliveries::{self, Deliveries};
 use super::messenger::{Messenger, Report};
 use super::question::Question;
-use super::recipient;
 use super::screen::{Keyboard, Screen};
 use super::status::Status;
 use super::transports::Transports;
 use super::typed::{self, ParsedLine, Target};
-use super::{DISCOVERY_TIME, MESH_DISCOVERY_TIME, paste, show};
+use super::{DISCOVERY_TIME, MESH_DISCOVERY_TIME, paste, recipient, show};
 use crate::failure::{Code, Failure, While};
 
 pub(super) struct Conversation {

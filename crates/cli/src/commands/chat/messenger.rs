@@ -1,5 +1,6 @@
 //! [`Messenger`]: the chat behind a conversation, on the LAN or on the Bluetooth mesh.
 
+use peerglass_chat::internal::ChatExt;
 use peerglass_chat::{Command, Contact, Details, Who};
 use peerglass_net::chat::{Lan, MeshChat, MeshNotice, Notice};
 

@@ -36,6 +36,7 @@ use std::time::Duration;
 use peerglass_chat::user::flaw_of_name;
 use peerglass_chat::{Command, Config, Event, Posts};
 use peerglass_net::chat::{Lan, MeshChat, Notice, Options};
+use peerglass_net::internal::SettingsExt;
 use tokio::time::{Instant, timeout_at};
 
 use self::conversation::Conversation;

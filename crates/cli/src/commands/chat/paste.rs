@@ -6,7 +6,7 @@
 //! only.
 
 use peerglass_chat::Command;
-use peerglass_core::{pasted, redact};
+use peerglass_core::internal::{pasted, redact};
 
 use super::typed::{self, ParsedLine};
 

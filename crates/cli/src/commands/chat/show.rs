@@ -364,11 +364,11 @@ fn show_event(event: &Event, chat: &Messenger, screen: &mut Screen) -> Result<()
             screen.item(&Shown::History { entries }, text)
         }
         Event::Warning(why) => {
-            let why = &peerglass_core::redact::text(why);
+            let why = &peerglass_core::internal::redact::text(why);
             screen.item(&Shown::Warning { why }, format!("! {}", one_line(why)))
         }
         Event::Refused { why } => {
-            let why = &peerglass_core::redact::text(why);
+            let why = &peerglass_core::internal::redact::text(why);
             screen.item(&Shown::Refused { why }, format!("! {}", one_line(why)))
         }
     }

@@ -4,9 +4,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use peerglass_files::Files;
-use peerglass_files::internal::Connectivity;
+use peerglass_files::internal::{Connectivity, FilesExt, OptionsExt};
 use peerglass_net::chat::Lan;
 use peerglass_net::connect::Mode;
+use peerglass_net::internal::SettingsExt;
 use peerglass_net::{Settings, SettingsError};
 use peerglass_node::Options;
 

@@ -200,7 +200,7 @@ fn command(word: &str, rest: &str) -> Option<ParsedLine> {
         "UNLIKE" => like(all, false),
         "TRUST" if rest.is_empty() => ParsedLine::Usage("TRUST NAME#KEY, with the whole key"),
         "TRUST" => ParsedLine::Submit(Command::Trust {
-            whom: peerglass_core::pasted::trim(rest),
+            whom: peerglass_core::internal::pasted::trim(rest),
         }),
         "BLOCK" | "UNBLOCK" if rest.is_empty() => ParsedLine::Usage("BLOCK NAME, UNBLOCK NAME"),
         "BLOCK" => ParsedLine::Block(all),

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use peerglass_lab::summary::{MessageSummary, messages};
+use peerglass_node::internal::NodeExt;
 use peerglass_node::options::BoxedRecorder;
 use peerglass_node::{Fetched, Get, Network, Node, Options, Progress};
 use peerglass_store::{Cid, ImportOptions};

@@ -13,6 +13,7 @@ use std::path::Path;
 use peerglass_archive::{Recorded as Stored, State};
 use peerglass_core::Time;
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::ErrorExt;
 use peerglass_trace::export::{self, Format, Options};
 use peerglass_trace::{By, Filter, RunHeader, Tallies, Tally};
 use serde::Serialize;

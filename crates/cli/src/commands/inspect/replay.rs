@@ -6,6 +6,7 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Time;
 use peerglass_trace::export::ExportError;
 use peerglass_trace::replay::{Cursor, PARTIAL_RUN, Replay, ReplayError, Selection};

@@ -10,6 +10,7 @@ use std::path::Path;
 use peerglass_core::{Key, KeySeed, Peer, Time};
 use peerglass_trace::Source;
 use peerglass_trace::export::ExportError;
+use peerglass_trace::internal::TopologyExt;
 use peerglass_trace::topology::draw::{Drawing, History};
 use peerglass_trace::topology::graph::Graph;
 use peerglass_trace::topology::measures::{Measured, Measures};

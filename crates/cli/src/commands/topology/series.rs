@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Time;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::topology::measures::Measured;
@@ -138,7 +139,7 @@ pub(super) fn show(
     let mut graph = contacts(recorded, overlay, SOURCES);
     let (window, index_blocks) = match recorded {
         Recorded::Stored(stored) => (
-            peerglass_runs::recorded_times(stored),
+            peerglass_runs::internal::recorded_times(stored),
             stored.index_blocks(&format!("seq >= 0{}", until(at)))?,
         ),
         Recorded::Live(_) => Default::default(),

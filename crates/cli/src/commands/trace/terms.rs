@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use peerglass_archive::{OperationAt, Recorded};
 use peerglass_core::Peer;
-use peerglass_trace::{Row, sentence};
+use peerglass_trace::Row;
+use peerglass_trace::internal::sentence;
 
 use crate::failure::Failure;
 use crate::recording::filter;

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use peerglass_node::blocking;
-use peerglass_store::{flush_path, free_space, sync_all};
+use peerglass_store::internal::{flush_path, free_space, sync_all};
 use tempfile::TempPath;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::{JoinHandle, spawn_blocking};

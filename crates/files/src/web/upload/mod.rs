@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use peerglass_node::interfaces::ipv4_networks;
+use peerglass_node::internal::interfaces::ipv4_networks;
 use peerglass_node::rate::Limit;
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::JoinHandle;

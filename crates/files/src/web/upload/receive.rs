@@ -17,6 +17,7 @@ use hyper::body::{Body, Incoming};
 use hyper::{Method, Request, StatusCode, header};
 use multra::{Constraints, Field, Multipart, SizeLimit};
 use peerglass_node::blocking;
+use peerglass_node::internal::LimitExt;
 use peerglass_node::rate::Limit;
 use tokio::time::timeout;
 

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use peerglass_node::firewall::Obstacle;
+use peerglass_node::internal::firewall::Obstacle;
 
 use crate::chat::addresses::PORT;
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_core::Peer;
+use peerglass_node::internal::NodeExt;
 use peerglass_node::{Multiaddr, News, Node, PeerInfo, Running};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
 use hmac::{Hmac, KeyInit, Mac};
-use peerglass_core::backoff;
+use peerglass_core::internal::backoff;
 use peerglass_core::plain::one_line;
 use sha2::Sha256;
 use tokio::io::{AsyncWriteExt, BufReader};

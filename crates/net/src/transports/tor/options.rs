@@ -127,7 +127,7 @@ fn parse(key: &str, address: &str) -> Result<Socket, String> {
         format!(
             "invalid `tor.{key}` {:?}: use `127.0.0.1:PORT` or `unix:PATH`. Tor must run on this \
              machine, because the connection to it is not encrypted",
-            peerglass_core::redact::address(address)
+            peerglass_core::internal::redact::address(address)
         )
     })
 }

@@ -7,7 +7,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::task::Context;
 
-use peerglass_node::interfaces::best_on_lan;
+use peerglass_node::internal::interfaces::best_on_lan;
 use tokio::time::Interval;
 
 use crate::udp::{interface_checks, interfaces};

@@ -5,7 +5,7 @@ use std::{fmt, io};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use peerglass_core::redact::{self, split_host};
+use peerglass_core::internal::redact::{self, split_host};
 use percent_encoding::percent_decode_str;
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::ServerName;

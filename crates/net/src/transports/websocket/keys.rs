@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use peerglass_core::redact;
+use peerglass_core::internal::redact;
 use serde::Deserialize;
 
 use super::WebSocket;

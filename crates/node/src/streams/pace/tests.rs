@@ -10,6 +10,7 @@ use futures::channel::mpsc;
 use futures::{AsyncRead, StreamExt, TryStreamExt};
 use peerglass_core::wire::put_frame;
 use peerglass_core::{Cx, Effect, Peer, PeerKeys, Protocol, Rng, Time};
+use peerglass_transfer::internal::TransferExt;
 use peerglass_transfer::{Cid, Config, Event, Local, Message, Transfer, wire};
 use test_support::sized;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};

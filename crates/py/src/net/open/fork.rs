@@ -9,6 +9,8 @@ use pyo3::prelude::*;
 pub(super) fn report(settings: &Settings, track: &Bound<'_, PyAny>) -> PyResult<()> {
     use std::os::fd::AsRawFd;
 
+    use peerglass_net::internal::SettingsExt;
+
     let probe = {
         let _context = crate::runtime::runtime()?.enter();
         tokio::net::UnixDatagram::unbound()

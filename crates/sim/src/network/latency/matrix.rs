@@ -179,8 +179,7 @@ impl Matrix {
     /// # Errors
     ///
     /// Fails if a latency is too long, or `others` is invalid.
-    #[doc(hidden)]
-    pub fn sparse(
+    pub(crate) fn sparse(
         links: BTreeMap<(Peer, Peer), Duration>,
         others: Latency,
     ) -> Result<Self, SetupError> {

@@ -1,6 +1,6 @@
 //! The table `faults`: the faults that have a duration. All others are only notes.
 //!
-//! The simulator records a fault's parameters as text (`peerglass_core::stored_text`):
+//! The simulator records a fault's parameters as text (`peerglass_core::internal::stored_text`):
 //!
 //! | record | row |
 //! |---|---|
@@ -17,7 +17,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use peerglass_core::Peer;
-use peerglass_core::stored_text::{LinkText, PeerText};
+use peerglass_core::internal::stored_text::{LinkText, PeerText};
 
 use super::peers::Peers;
 use super::store::Store;

@@ -8,6 +8,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use peerglass_core::internal::stored_text::InterceptedText;
+
 use super::fields::{self, Unparsed};
 use super::store::Store;
 use crate::filter::Look;
@@ -160,7 +162,9 @@ impl NoteClassifier {
             }
             (Kind::Event, _) => NoteKind::Event,
             (Kind::Command, _) => NoteKind::Command,
-            (Kind::Fault, crate::partial::PARTIAL | crate::internal::SYBIL) => return None,
+            (Kind::Fault, crate::partial::PARTIAL | peerglass_record::internal::SYBIL) => {
+                return None;
+            }
             (Kind::Fault, LAW_BROKEN | COUNTEREXAMPLE) => NoteKind::Violation,
             (Kind::Fault | Kind::Down, _) => NoteKind::Fault,
             _ => return None,
@@ -203,15 +207,13 @@ fn note(
     Some(Row::open(at, note).closed(at))
 }
 
-/// Returns an interceptor's action, which records store as "PING to p1 is delayed by 50ms".
+/// Returns an interceptor's action.
 fn action(record: &crate::Row) -> Option<&'static str> {
     if !record.is(Kind::Fault) || record.name.as_deref() != Some("intercepted") {
         return None;
     }
-    let (_, stored) = record.why.as_deref()?.rsplit_once(" is ")?;
-    ["delayed", "duplicated", "dropped"]
-        .into_iter()
-        .find(|action| stored.starts_with(action))
+    let stored = InterceptedText::parse(record.why.as_deref()?)?;
+    (stored != InterceptedText::Impaired).then(|| stored.action())
 }
 
 /// Returns whether a note has a peer. Every record has one, but that of a link fault is arbitrary.

@@ -17,11 +17,11 @@ use super::selection::Selection;
 use super::store::Store;
 use crate::Kind;
 use crate::filter::Look;
-use crate::internal::{SYBIL, chosen_key};
 use crate::merge::Identities;
 use crate::replay::model::{FEW_PEERS, Layout, Replay, Source};
 use crate::replay::tables;
 use crate::replay::tables::{Position, rounded};
+use peerglass_record::internal::{SYBIL, chosen_key};
 
 /// Up to this many peers of a DHT are placed evenly, because their keys could coincide.
 const SMALL_DHT: usize = 8;

@@ -29,9 +29,8 @@ pub(super) fn seconds(duration: Duration) -> f64 {
 
 impl ReplayError {
     /// Returns the error for a replay of `count` messages, if that exceeds the limit.
-    #[doc(hidden)]
     #[must_use]
-    pub fn of_messages(count: u64) -> Option<Self> {
+    pub(crate) fn of_messages(count: u64) -> Option<Self> {
         let (what, limit) = ("messages", MAX_MESSAGES);
         (count > limit as u64).then(|| Problem::TooLarge { what, limit }.into())
     }

@@ -1,6 +1,6 @@
 //! Writes SVG. All text passes through [`Svg::text`] or [`Svg::finish`], which escape it.
 
-use peerglass_core::escape;
+use peerglass_core::internal::escape;
 use peerglass_core::plain::one_line;
 
 use super::labels::Space;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use peerglass_chat::{Command, Event, Progress, What};
+use peerglass_files::internal::ErrorExt;
 use peerglass_net::chat::Lan;
 use tokio::time::timeout;
 

@@ -1,6 +1,7 @@
 //! The commands that reach friends outside the LAN.
 
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::ErrorExt;
 use peerglass_net::chat::{Invitation, Lan};
 use peerglass_net::transports::covert::CovertError;
 

@@ -10,7 +10,7 @@
 //! increasing counters.
 
 use data_encoding::BASE64URL_NOPAD;
-use peerglass_core::noise::builder;
+use peerglass_core::internal::noise::builder;
 
 use super::line::Ticket;
 use super::noise::{PublicKey, SecretKey};

@@ -11,8 +11,8 @@ use std::fmt;
 use std::net::IpAddr;
 
 use data_encoding::{BASE64URL_NOPAD, HEXLOWER};
-use peerglass_core::pasted;
-use peerglass_core::redact::SHORTEST_SECRET;
+use peerglass_core::internal::pasted;
+use peerglass_core::internal::redact::SHORTEST_SECRET;
 use sha2::{Digest, Sha256};
 use tokio_tungstenite::tungstenite::http::Uri;
 

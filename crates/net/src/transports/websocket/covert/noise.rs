@@ -10,7 +10,7 @@
 //!
 //! The prologue is the cookie, so a cookie cannot be moved to another peer's handshake.
 
-use peerglass_core::noise::builder;
+use peerglass_core::internal::noise::builder;
 use snow::params::DHChoice;
 use snow::resolvers::{CryptoResolver, DefaultResolver};
 use snow::{HandshakeState, TransportState};

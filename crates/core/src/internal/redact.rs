@@ -21,7 +21,7 @@ use core::fmt::Display;
 use core::net::Ipv6Addr;
 use core::ops::Range;
 
-use crate::pasted::{is_dash, is_invisible};
+use crate::internal::pasted::{is_dash, is_invisible};
 
 /// Minimum length of the secret in a covert listener's path: 128 bits in base64.
 pub const SHORTEST_SECRET: usize = 22;

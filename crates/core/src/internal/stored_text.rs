@@ -1,4 +1,4 @@
-//! Sentences that are stored in records, and that code reads back.
+//! Sentences that are stored in records and counterexamples, and that code reads back.
 //!
 //! A record describes a fault or a violation in text, and replays, topologies and invariants
 //! interpret that text. Recorded runs must stay readable, so the wording cannot change. Each
@@ -6,6 +6,8 @@
 
 use core::fmt::{self, Display};
 use core::time::Duration;
+
+use crate::Peer;
 
 /// A link fault: "cut from {p0} to {p1-p4}". The suffix " is over" marks the end of the fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,9 +155,232 @@ impl<Operation: Display> Display for Impossible<Operation> {
     }
 }
 
+/// What an interceptor did to a message: "PING to p1 is delayed by 50ms".
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InterceptedText {
+    Dropped,
+    Delayed(Duration),
+    Duplicated,
+    Impaired,
+}
+
+impl InterceptedText {
+    /// Returns the action in one word.
+    #[must_use]
+    pub fn action(self) -> &'static str {
+        match self {
+            Self::Dropped => "dropped",
+            Self::Delayed(_) => "delayed",
+            Self::Duplicated => "duplicated",
+            Self::Impaired => "impaired",
+        }
+    }
+
+    /// Returns the detail of the fault.
+    #[must_use]
+    pub fn print(self, message: &str, to: Peer) -> String {
+        let action = self.action();
+        match self {
+            Self::Delayed(delay) => format!("{message} to {to} is {action} by {delay:?}"),
+            _ => format!("{message} to {to} is {action}"),
+        }
+    }
+
+    /// Parses a fault's detail.
+    #[must_use]
+    pub fn parse(detail: &str) -> Option<Self> {
+        let (_, action) = detail.rsplit_once(" is ")?;
+        if let Some(delay) = action.strip_prefix("delayed by ") {
+            return duration(delay).map(Self::Delayed);
+        }
+        let others = [Self::Dropped, Self::Duplicated, Self::Impaired];
+        others.into_iter().find(|it| it.action() == action)
+    }
+}
+
+/// A message that a Byzantine peer has altered: "VOTE to p1: is forged".
+#[non_exhaustive]
+pub struct AlteredText;
+
+impl AlteredText {
+    /// Returns the detail of the fault.
+    pub fn print(message: &str, to: Peer, how: impl Display) -> String {
+        format!("{message} to {to}: {how}")
+    }
+
+    /// Returns the message with its receiver, and how it was altered.
+    #[must_use]
+    pub fn parse(detail: &str) -> Option<(&str, &str)> {
+        detail.split_once(": ")
+    }
+}
+
+/// A timer that was fired before its deadline: "a timer fires 50ms early".
+#[non_exhaustive]
+pub struct EarlyText;
+
+impl EarlyText {
+    /// Returns the detail of the fault.
+    #[must_use]
+    pub fn print(early: Duration) -> String {
+        format!("a timer fires {early:.0?} early")
+    }
+
+    /// Returns how early the timer fired, as it was printed.
+    #[must_use]
+    pub fn parse(detail: &str) -> Option<&str> {
+        detail
+            .strip_prefix("a timer fires ")?
+            .strip_suffix(" early")
+    }
+}
+
+/// A new connection of a real node: "dialled /ip4/10.0.0.1/tcp/1 of 12D3KooW".
+#[non_exhaustive]
+pub struct LinkUpText;
+
+impl LinkUpText {
+    /// Returns the detail of the record.
+    pub fn print(direction: &str, address: impl Display, id: impl Display) -> String {
+        format!("{direction} {address} of {id}")
+    }
+
+    /// Returns the id of the other peer, which may also end its address.
+    #[must_use]
+    pub fn parse(detail: &str) -> Option<&str> {
+        let after = |mark| detail.rsplit_once(mark).map(|(_, id)| id);
+        after(" of ")
+            .or_else(|| after("/p2p/"))
+            .filter(|id| !id.is_empty() && id.chars().all(|c| c.is_ascii_alphanumeric()))
+    }
+}
+
+/// An event in a counterexample, with the peer's reaction: "p0 comes up: sends PING to p1".
+///
+/// An `[[order]]` has no keys for the facts below, and its released type cannot gain a field.
+pub struct TurnText<'a>(&'a str);
+
+const LOST_IN_CRASH: &str = " is lost with its sender";
+const PARTITIONED: &str = " is lost in a partition";
+const DIVERGES: &str = "; the replay diverges here";
+const SENDS: &str = " sends ";
+const RECEIVER: &str = " to p";
+const REPORTS: &str = " reports ";
+
+impl<'a> TurnText<'a> {
+    /// Describes a loss that is part of the sender's crash.
+    #[must_use]
+    pub fn lost_in_crash(message: &str, from: Peer, to: Peer) -> String {
+        format!("{message} from {from} to {to}{LOST_IN_CRASH}")
+    }
+
+    /// Describes a loss that is part of the partition of `links`.
+    #[must_use]
+    pub fn lost_in_partition(message: &str, from: Peer, to: Peer, links: &str) -> String {
+        format!("{message} from {from} to {to}{PARTITIONED} {links}")
+    }
+
+    /// Appends to `event` the messages sent, each with its receiver, and the events emitted.
+    pub fn print(
+        event: String,
+        sent: impl IntoIterator<Item = (usize, String)>,
+        emitted: impl IntoIterator<Item = String>,
+    ) -> String {
+        let sent = (sent.into_iter()).map(|(to, it)| format!("{SENDS}{it}{RECEIVER}{to}"));
+        let emitted = emitted.into_iter().map(|it| format!("{REPORTS}{it}"));
+        match &Vec::from_iter(sent.chain(emitted))[..] {
+            [] => event,
+            effects => format!("{event}:{}", effects.join(",")),
+        }
+    }
+
+    /// Marks the first event that a replay does not repeat exactly.
+    pub fn mark_diverged(text: &mut String) {
+        text.push_str(DIVERGES);
+    }
+
+    /// Wraps a stored description.
+    #[must_use]
+    pub fn new(text: &'a str) -> Self {
+        Self(text)
+    }
+
+    /// Returns whether the model checker could not replay the event.
+    #[must_use]
+    pub fn has_diverged(&self) -> bool {
+        self.0.ends_with(DIVERGES)
+    }
+
+    /// Returns whether the event is a loss in a crash or a partition, and so no separate fault.
+    #[must_use]
+    pub fn is_part_of_fault(&self) -> bool {
+        self.0.ends_with(LOST_IN_CRASH) || self.0.contains(PARTITIONED)
+    }
+
+    /// Returns the name and the receiver of each message sent.
+    #[must_use]
+    pub fn sends(&self) -> Vec<(&'a str, u32)> {
+        Vec::from_iter(self.0.split(SENDS).skip(1).filter_map(|text| {
+            let (message, to) = text.split(REPORTS).next()?.rsplit_once(RECEIVER)?;
+            let to: u32 = to.trim_end_matches(',').parse().ok()?;
+            Some((message.split(' ').next()?, to))
+        }))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn interventions_and_connections_keep_their_stored_wording() {
+        let delay = Duration::from_millis(50);
+        for (action, text) in [
+            (InterceptedText::Dropped, "A to p1 is dropped"),
+            (
+                InterceptedText::Delayed(delay),
+                "A to p1 is delayed by 50ms",
+            ),
+            (InterceptedText::Duplicated, "A to p1 is duplicated"),
+            (InterceptedText::Impaired, "A to p1 is impaired"),
+        ] {
+            assert_eq!(action.print("A", Peer(1)), text);
+            assert_eq!(InterceptedText::parse(text), Some(action));
+        }
+        let text = AlteredText::print("A", Peer(1), "b: c");
+        assert_eq!(text, "A to p1: b: c");
+        assert_eq!(AlteredText::parse(&text), Some(("A to p1", "b: c")));
+        let text = EarlyText::print(delay);
+        assert_eq!(text, "a timer fires 50ms early");
+        assert_eq!(EarlyText::parse(&text), Some("50ms"));
+        let text = LinkUpText::print("dialled", "/memory/1", "12D3");
+        assert_eq!(text, "dialled /memory/1 of 12D3");
+        assert_eq!(LinkUpText::parse(&text), Some("12D3"));
+    }
+
+    #[test]
+    fn turns_keep_their_stored_wording() {
+        let sent = [(1, "A n=1".to_owned()), (2, "B".to_owned())];
+        let mut text = TurnText::print("up".to_owned(), sent, ["C to p3".to_owned()]);
+        assert_eq!(
+            text,
+            "up: sends A n=1 to p1, sends B to p2, reports C to p3"
+        );
+        let turn = TurnText::new(&text);
+        assert_eq!(turn.sends(), [("A", 1), ("B", 2)]);
+        assert!(!turn.has_diverged() && !turn.is_part_of_fault());
+        TurnText::mark_diverged(&mut text);
+        assert!(text.ends_with("p3; the replay diverges here"));
+        assert!(TurnText::new(&text).has_diverged());
+
+        let text = TurnText::lost_in_crash("A", Peer(0), Peer(1));
+        assert_eq!(text, "A from p0 to p1 is lost with its sender");
+        assert!(TurnText::new(&text).is_part_of_fault());
+        let text = TurnText::lost_in_partition("A", Peer(0), Peer(1), "p0 | p1");
+        assert_eq!(text, "A from p0 to p1 is lost in a partition p0 | p1");
+        assert!(TurnText::new(&text).is_part_of_fault());
+    }
 
     #[test]
     fn link_faults_keep_their_stored_wording() {

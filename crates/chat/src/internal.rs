@@ -1,0 +1,14 @@
+//! Items that only the crates of this workspace use. They are not part of the stable API.
+
+use peerglass_core::expose;
+
+use crate::chat::Chat;
+use crate::people::Who;
+
+expose! {
+    pub trait ChatExt for Chat {
+        fn reveal_plaintext(&mut self, is_on: bool);
+        #[must_use]
+        fn group_creator(&self, id: &str) -> Option<&Who>;
+    }
+}

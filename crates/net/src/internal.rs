@@ -1,0 +1,45 @@
+//! Items that only the crates of this workspace use. They are not part of the stable API.
+
+use std::path::PathBuf;
+
+use peerglass_core::expose;
+use peerglass_mail::Id;
+use peerglass_mail::services::{Query, ServiceError};
+
+use crate::net::Net;
+use crate::payload::Payload;
+use crate::services::Server;
+use crate::settings::Settings;
+
+expose! {
+    pub trait NetExt for Net {
+        fn call_with_id(
+            &self,
+            query: &Query,
+            argument: Payload,
+        ) -> impl Future<Output = (Option<Id>, Result<Payload, ServiceError>)>;
+    }
+}
+
+expose! {
+    pub trait ServerExt for Server {
+        fn readable(&mut self) -> impl Future<Output = bool>;
+    }
+}
+
+expose! {
+    pub trait SettingsExt for Settings {
+        #[must_use]
+        fn failed_carrier(self, name: String, why: String) -> Settings;
+        #[must_use]
+        fn is_anonymous(&self) -> bool;
+        #[must_use]
+        fn databases(&self) -> Vec<PathBuf>;
+        #[must_use]
+        fn is_covert(&self) -> bool;
+        #[must_use]
+        fn chat_transports(&self) -> Vec<String>;
+        #[must_use]
+        fn warning(&self) -> Option<String>;
+    }
+}
