@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use bytes::Bytes;
-use peerglass_core::{Acquaintances, Cx, Effect, Outcome, Peer, Protocol, Rng, Time};
+use peerglass_core::{Cx, Effect, Outcome, Peer, PeerKeys, Protocol, Rng, Time};
 use peerglass_mail::endpoint::{Command, Endpoint, Event, Reply, Request};
 use peerglass_mail::internal::{bundles, detached};
 use peerglass_mail::{Config, Mail, Strangers};
@@ -65,7 +65,7 @@ fn call(handler: impl FnOnce(&mut Cx<'_, Endpoint>)) -> Outcome<Endpoint> {
     };
     let mut outcome = Outcome::default();
     let mut rng = Rng::new(2);
-    let peers = Acquaintances::derived(0);
+    let peers = PeerKeys::derived(0);
     let mut cx = Cx::new(Time::ZERO, Peer(0), &config, peers, &mut rng, &mut outcome);
     handler(&mut cx);
     outcome
