@@ -10,6 +10,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::canonical::canonical;
 use crate::formula::{Formula, FormulaError, Numbers};
 
 /// An assertion about the results of a run.
@@ -32,6 +33,8 @@ pub struct Claim {
     sign: usize,
     right: Formula,
 }
+
+canonical! { Claim as "Claim" { left, sign, right }; }
 
 /// The comparison operators. Longer ones come first, because `<` is a prefix of `<=`.
 const OPERATORS: [&str; 6] = ["<=", ">=", "==", "!=", "<", ">"];

@@ -21,6 +21,8 @@ use peerglass_trace::filter::nearest;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use thiserror::Error;
 
+use crate::canonical::canonical;
+
 /// The maximum nesting depth of parentheses.
 const MAX_DEPTH: usize = 32;
 
@@ -60,9 +62,12 @@ enum Node {
     Number(f64),
     Name(String),
     /// A binary operation: `+`, `-`, `*` or `/`.
-    /// The name is frozen, because `Scenario::hash` covers the `Debug` output.
+    /// The name is frozen, because `Scenario::hash` covers it.
     Both(Box<Node>, char, Box<Node>),
 }
+
+canonical! { Formula as "Formula" { text, root }; }
+canonical! { Node: Number(a), Name(a), Both(a, b, c); }
 
 /// All numbers of a summary, by their paths.
 #[derive(Clone, Debug, Default, PartialEq)]

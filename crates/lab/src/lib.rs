@@ -62,6 +62,7 @@
 //! | | [`expect`], [`formula`] | a scenario's assertions; metrics derived from a summary |
 
 mod adapter;
+mod canonical;
 mod check;
 mod checkpoints;
 pub mod distribution;

@@ -97,8 +97,7 @@ impl PartialEq for Origin {
 
 impl std::fmt::Debug for Origin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        // The scenario's digest hashes this output. Defaults are omitted so that they do not change
-        // it.
+        // Like equality, this ignores the file.
         let mut shown = f.debug_tuple("Origin");
         if self.model != super::Model::default() {
             shown.field(&self.model);

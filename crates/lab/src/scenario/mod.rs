@@ -44,6 +44,7 @@
 //! ```
 
 mod churn;
+mod digest;
 mod error;
 mod faults;
 mod files;
@@ -70,7 +71,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use peerglass_core::{Key, Time};
+use peerglass_core::Time;
 use serde::{Deserialize, Serialize};
 
 use crate::expect::Expectation;
@@ -363,13 +364,6 @@ impl Scenario {
             .chain(others)
             .chain(&mut self.origin.population.bootstrap)
             .chain(self.fault.iter_mut().flat_map(FaultSpec::scopes_mut))
-    }
-
-    /// Returns a hexadecimal digest of the scenario as it will be run. Equal digests give equal
-    /// records for the same version and seed.
-    #[must_use]
-    pub fn hash(&self) -> String {
-        Key::of(format!("{self:?}").as_bytes()).to_string()
     }
 
     /// Resolves `path` relative to the scenario file's directory.

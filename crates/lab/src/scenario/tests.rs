@@ -151,6 +151,18 @@ fn scenarios_that_differ_only_in_their_file_are_equal() {
     assert_ne!(here.hash(), other.hash());
 }
 
+/// Stored runs and experiments contain digests.
+#[test]
+fn the_digests_are_those_of_version_0_1_4() {
+    let digests = (0..300).map(|seed| samples::scenario(&mut Rng::new(seed)).hash());
+    let all = peerglass_core::Key::of(String::from_iter(digests).as_bytes());
+    for seed in 0..3000 {
+        let s = samples::scenario(&mut Rng::new(seed));
+        assert_eq!(crate::canonical::Canonical::canonical(&s), format!("{s:?}"));
+    }
+    assert_eq!(all.to_string(), "PIN");
+}
+
 #[test]
 fn the_shorthand_is_a_fault_like_others() {
     let scenario = Scenario::parse(FAULTY, "x.toml".as_ref()).unwrap();
