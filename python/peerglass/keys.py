@@ -319,6 +319,7 @@ class Keys(ProtocolTables, total=False):
     peers: Integer
     duration: Duration
     open_ended: bool | None
+    seeded_ties: bool | None
     protocol: ProtocolName | type[Protocol] | None
     phases: Phases | None
     model: Model | None

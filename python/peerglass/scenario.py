@@ -18,6 +18,7 @@ from peerglass._outcome import Outcome
 from peerglass._records.on_demand import OnDemandRun
 from peerglass._scenario import arguments
 from peerglass._scenario import graph as _graph
+from peerglass._scenario.file_form import keys_in
 from peerglass._scenario.iterables import listed_within, several
 from peerglass._scenario.resolved import Resolved, resolve
 from peerglass._search import engines, simulated
@@ -144,7 +145,7 @@ class Scenario:
         new = cls()
         new._text, new._file, new._is_from_file = text, Path(file), True
         try:
-            new._keys = tomllib.loads(text)
+            new._keys = keys_in(text)
         except tomllib.TOMLDecodeError as why:
             raise PeerglassError(f"cannot use the scenario {file}: {why}") from why
         new._has_own_peers = "peers" in new._keys

@@ -151,13 +151,14 @@ class Simulation:
             InFlight(packet, key[0] if key else None, key, record)
             for packet, key, record in self._native.in_flight()
         ]
-        return sorted(flying, key=lambda it: (it.due is None, it._key, it.receiver, it.sender))
+        # Those with an arrival come in the order of the event queue, which the sort keeps.
+        return sorted(flying, key=lambda it: () if it._key else (it.receiver, it.sender))
 
     @property
     def timers(self) -> list[Timer]:
         """The pending timers of the peers that are up, earliest first. A finished run has none."""
         pending = [] if self._run is not None else self._native.timers()
-        return sorted((Timer(*timer) for timer in pending), key=lambda it: it._key)
+        return [Timer(*timer) for timer in pending]
 
     @property
     def is_partitioned(self) -> bool:

@@ -17,10 +17,7 @@ SWARMS = [it for it in OVERLAYS if issubclass(it, pg.Swarm)]
 RUNS, STUDENT_T = 24, 4.69
 """Equal treatments exceed this t about once in 10,000 comparisons."""
 
-# The event queue orders simultaneous arrivals by their senders' numbers, which no protocol can
-# undo. A microsecond of jitter leaves those ties to the seed, and hides no choice of a protocol.
-LATENCY = {"kind": "uniform", "min": "50000 us", "max": "50001 us"}
-NETWORK: Any = {"up": "1 MB/s", "latency": LATENCY, "spread": "per-packet"}
+NETWORK: Any = {"up": "1 MB/s", "latency": "50 ms"}
 
 pytestmark = pytest.mark.untraced
 

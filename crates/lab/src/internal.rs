@@ -13,10 +13,11 @@ pub use crate::hunt::external::hunt_externally;
 pub use crate::hunt::invariant_names;
 pub use crate::network::{set_link_latencies, stream_threshold};
 pub use crate::outcomes::{Outcomes, Receipt, Route};
+pub use crate::scenario::seeded_ties::is_saved_case;
 pub use crate::search::counterexample::has_diverged;
 pub use crate::search::external::{DescribedPeer, ExternalInvariants};
 
-/// Makes a model check of `scenario`, and a run of its `[[order]]`, evaluate `laws` too.
+/// Makes a model check of `scenario`, and a run of its `[[order]]`, evaluate `invariants` too.
 pub fn set_external_laws(scenario: &mut Scenario, invariants: Arc<dyn ExternalInvariants>) {
     if let Some(protocol) = &mut scenario.protocol {
         protocol.external_invariants = Some(invariants);

@@ -11,8 +11,8 @@ use toml::de::{DeTable, Deserializer};
 use crate::check::check_paths;
 use crate::interface::AnyProtocol;
 use crate::scenario::{
-    ParseError, Scenario, ScenarioError, position, short_forms, take, take_model, take_open_ended,
-    take_population, take_resume, take_transport,
+    ParseError, Scenario, ScenarioError, position, seeded_ties, short_forms, take, take_model,
+    take_open_ended, take_population, take_resume, take_transport,
 };
 use crate::{experiment, registry};
 use spelling::{explain, normalize_brackets};
@@ -111,11 +111,13 @@ fn read(text: &str, protocols: &[&'static dyn AnyProtocol]) -> Result<Scenario, 
     let model = take_model(top.get_mut())?;
     let transport = take_transport(top.get_mut())?;
     let open_ended = take_open_ended(top.get_mut())?;
+    let seeded_ties = seeded_ties::take(top.get_mut(), text)?;
     let resumed = take_resume(top.get_mut())?;
     let population = take_population(top.get_mut())?;
     let scenario = Scenario::deserialize(Deserializer::from(top))?;
     let mut scenario = scenario.with_model(model).with_transport(transport);
     scenario.origin.open_ended = open_ended;
+    scenario.origin.breaks_ties_by_number = !seeded_ties;
     scenario.origin.resumed = resumed;
     scenario.origin.population = population;
     if let Some((protocol, workload)) = selected {

@@ -73,6 +73,9 @@ impl<R: Recorder, S: Adapter> Run<R, S> {
         })?;
         simulation.use_transport(scenario.transport());
         simulation.count_bytes_at(Time::ZERO + scenario.duration.0);
+        if scenario.origin.breaks_ties_by_number {
+            simulation.break_ties_by_number();
+        }
         if scenario.model().fifo {
             simulation.use_fifo_links();
         }

@@ -171,6 +171,8 @@ impl World {
         };
         let mut sim =
             Simulation::<SimPeer, _, _>::start(start).expect("the network's parameters are valid");
+        // `Arrivals` varies the order instead, and leaves that of the seed 0 fixed.
+        sim.break_ties_by_number();
         let links = topology.clone();
         let arrivals = Mutex::new(Arrivals::new(seed));
         sim.tap(Arc::new(move |packet| {

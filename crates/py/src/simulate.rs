@@ -40,6 +40,12 @@ pub(crate) fn scenario_to_toml(json: &str) -> PyResult<String> {
     toml::to_string(&keys).map_err(|why| raise("serialize the scenario", &why))
 }
 
+/// Returns whether the text of a scenario is a saved counterexample.
+#[pyfunction]
+pub(crate) fn is_saved_case(text: &str) -> bool {
+    peerglass_lab::internal::is_saved_case(text)
+}
+
 /// Expands the short forms of a fault. Both are JSON.
 #[pyfunction]
 pub(crate) fn expand_fault(json: &str) -> PyResult<String> {

@@ -399,11 +399,13 @@ impl Stepper {
     fn in_flight(&self) -> PyResult<Vec<pending::InFlight>> {
         let mut run = self.running()?;
         let mut all = Vec::new();
-        controls(&mut run)?.in_flight(&mut |packet, due| {
+        let controls = controls(&mut run)?;
+        controls.in_flight(&mut |packet, due| {
             let packet = Packet::of(packet, self.codec.as_ref());
             let (stamp, sent) = due.unzip();
             all.push((packet, stamp.map(pending::key), sent.flatten()));
         });
+        all.sort_by_cached_key(|(_, key, _)| key.map(|key| controls.rank(pending::stamp(key))));
         Ok(all)
     }
 
@@ -411,13 +413,16 @@ impl Stepper {
     fn timers<'py>(&self, py: Python<'py>) -> PyResult<Vec<pending::Timer<'py>>> {
         let mut run = self.running()?;
         let mut all = Vec::new();
-        controls(&mut run)?.timers(&mut |stamp, timer| {
+        let controls = controls(&mut run)?;
+        controls.timers(&mut |stamp, timer| {
             let mut fields = Fields::default();
             timer.fields(&mut fields);
             let fields = fields_to_python(py, &fields);
             all.push(fields.map(|fields| (pending::key(stamp), timer.name(), fields)));
         });
-        all.into_iter().collect()
+        let mut all: Vec<_> = all.into_iter().collect::<PyResult<_>>()?;
+        all.sort_by_cached_key(|(key, ..)| controls.rank(pending::stamp(*key)));
+        Ok(all)
     }
 
     fn is_partitioned(&self) -> PyResult<bool> {

@@ -20,6 +20,7 @@ use crate::fault::LinkRule;
 use crate::link_rules::{LinkRules, RuleId};
 use crate::network::QuantileTable;
 use crate::queue::Stamp;
+use crate::queue::ties::Ties;
 use crate::shard::{self, CALLER, Counts, Executor, Input, Pending, Shard};
 use crate::slot::Slot;
 use crate::world::{ChosenKeys, Frames, World};
@@ -83,11 +84,10 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     pub fn start(start: Start<P, R>) -> Result<Self, SetupError> {
         start.network.check()?;
         let log = Journal::new(start.recorder);
-        let mut shard = Shard::new(0, 0, start.network.window(), log.watches_steps());
-        shard.bulk = start.network.bulk.map(|_| Bulk::new(start.seed));
         let world = World {
             peers: 0,
             seed: start.seed,
+            ties: Ties::seeded(start.seed, start.network.min_latency().is_zero()),
             config: Arc::new(start.config),
             frames: start.frames,
             access_classes: vec![start.network.access],
@@ -104,6 +104,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             chosen_keys: Arc::new(ChosenKeys::new(start.seed)),
             coalition: Arc::default(),
         };
+        let mut shard = Shard::new(0, 0, world.queue(), log.watches_steps());
+        shard.bulk = world.network.bulk.map(|_| Bulk::new(start.seed));
         Ok(Self {
             world,
             shards: vec![shard],

@@ -19,6 +19,7 @@ use crate::queue::Stamp;
 use crate::world::Tap;
 
 pub use crate::intervene::Intervention;
+pub use crate::queue::ties::Ranked;
 pub use crate::show::record_state;
 pub use crate::stepping::InFlight;
 pub use crate::window::{Detailed, Sieve};
@@ -38,6 +39,7 @@ expose! {
     {
         fn set_accomplices(&mut self, periods: &[(Peer, Range<Time>)]);
         fn tap_on_record(&mut self, tap: Tap<P>);
+        fn rank(&self, stamp: Stamp) -> Ranked;
         fn timers(&self, visit: &mut dyn FnMut(Stamp, Cause, &P::Timer));
         #[must_use]
         fn is_partitioned(&self) -> bool;

@@ -16,9 +16,9 @@
 //! # Determinism
 //!
 //! A run is a function of the engine version, the setup and the caller's requests. Events are
-//! totally ordered by (time, destination, source, the source's counter), independently of which
-//! thread computes them. The RNG of each step is derived from (seed, peer, the peer's counter).
-//! There is no global random stream and no iteration over hash maps.
+//! totally ordered by (time, destination, the source's seeded rank, the source's counter),
+//! independently of which thread computes them. The RNG of each step is derived from (seed, peer,
+//! the peer's counter). There is no global random stream and no iteration over hash maps.
 //!
 //! # Terms
 //!

@@ -114,10 +114,9 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             return;
         }
         let bits = count.ilog2();
-        let window = self.world.network.window();
         let old = core::mem::take(&mut self.shards);
         self.shards = (0..count as u32)
-            .map(|number| Shard::new(number, bits, window, self.log.watches_steps()))
+            .map(|number| Shard::new(number, bits, self.world.queue(), self.log.watches_steps()))
             .collect();
         let old_bits = old.len().ilog2();
         let mut slots: Vec<_> = old.into_iter().map(|shard| self.unpack(shard)).collect();

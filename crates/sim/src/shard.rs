@@ -273,13 +273,13 @@ pub(crate) struct Shard<P: Protocol, H> {
 }
 
 impl<P: Protocol, H> Shard<P, H> {
-    pub(crate) fn new(number: u32, bits: u32, window: u64, watched: bool) -> Self {
+    pub(crate) fn new(number: u32, bits: u32, queue: Queue<Pending<P, H>>, watched: bool) -> Self {
         Self {
             number,
             bits,
             now: Time::ZERO,
             slots: Vec::new(),
-            queue: Queue::new(window),
+            queue,
             bulk: None,
             fifo: Fifo::new(),
             outbox: (0..1 << bits).map(|_| Vec::new()).collect(),

@@ -8,7 +8,8 @@ use crate::deliver::{packet_of, stamp_of};
 use crate::links::{QueueId, Queued};
 use crate::network::Packet;
 use crate::network::flow::Direction;
-use crate::queue::{Queue, Stamp};
+use crate::queue::Stamp;
+use crate::queue::ties::{Ranked, Ties};
 use crate::shard::{CALLER, Envelope, EventBatch, Executor, Input, Pending};
 use crate::{Host, Simulation};
 
@@ -115,6 +116,19 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
             + (world.network).latency_of(world.quantiles.as_deref(), world.seed, packet)
     }
 
+    /// Orders simultaneous events by the numbers of their peers, as version 0.1.4 did. Otherwise
+    /// the seed orders them.
+    pub fn break_ties_by_number(&mut self) {
+        self.world.ties = Ties::ByNumber;
+        // This builds the queues again, under the new rule.
+        self.retain_pending(&|_, _| true);
+    }
+
+    /// Returns the key by which the event queue orders an event.
+    pub(crate) fn rank(&self, stamp: Stamp) -> Ranked {
+        self.world.ties.rank(stamp)
+    }
+
     /// Executes the caller's requests for this instant, and leaves its other events pending.
     pub(crate) fn execute_requests(&mut self) {
         while self.is_due(self.now) {
@@ -154,9 +168,8 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Removes and returns the pending events that match `is_wanted`.
     pub(crate) fn take_pending(&mut self, is_wanted: &mut Filter<'_, P, H>) -> EventBatch<P, H> {
         let mut taken = Vec::new();
-        let window = self.world.network.window();
         for shard in &mut self.shards {
-            let mut queue = Queue::new(window);
+            let mut queue = self.world.queue();
             while let Some((stamp, pending)) = shard.queue.pop(Time::MAX) {
                 if is_wanted(&stamp, &pending) {
                     taken.push((stamp, pending));

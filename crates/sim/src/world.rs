@@ -10,6 +10,8 @@ use peerglass_core::{Key, KeySeed, Known, Peer, PeerKeys, Protocol, Time};
 use crate::coalition::Coalition;
 use crate::link_rules::{LinkFaults, LinkRules};
 use crate::network::{Packet, QuantileTable};
+use crate::queue::Queue;
+use crate::queue::ties::Ties;
 use crate::window::{Detailed, Sieve};
 use crate::{Access, Detection, LinkFault, Network, Transport};
 
@@ -94,6 +96,7 @@ impl<M> Clone for Frames<M> {
 
 pub(crate) struct World<P: Protocol> {
     pub(crate) seed: u64,
+    pub(crate) ties: Ties,
     /// The number of peers.
     pub(crate) peers: u32,
     pub(crate) config: Arc<P::Config>,
@@ -144,6 +147,11 @@ impl Route {
 }
 
 impl<P: Protocol> World<P> {
+    /// Returns an empty event queue.
+    pub(crate) fn queue<T>(&self) -> Queue<T> {
+        Queue::with_ties(self.network.window(), self.ties)
+    }
+
     pub(crate) fn route(&self, from: Peer, to: Peer) -> Route {
         let network = &self.network;
         let quantiles = self.quantiles.as_deref();
@@ -291,6 +299,7 @@ impl<P: Protocol> Clone for World<P> {
     fn clone(&self) -> Self {
         Self {
             seed: self.seed,
+            ties: self.ties,
             peers: self.peers,
             config: Arc::clone(&self.config),
             network: self.network.clone(),

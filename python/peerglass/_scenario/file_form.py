@@ -8,6 +8,7 @@ from __future__ import annotations
 import functools
 import math
 import operator
+import tomllib
 from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from pathlib import Path
@@ -23,6 +24,7 @@ from typing import (
     is_typeddict,
 )
 
+from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass.units import as_text
 
@@ -101,3 +103,9 @@ def _scalar(value: Any) -> Any:
     if isinstance(value, type):
         hint = ': a protocol class goes into protocol=…, or for a group into classes={"name": …}'
     raise PeerglassError(f"{value!r} is not a string, number, list or dict{hint}")
+
+
+def keys_in(text: str) -> dict[str, Any]:
+    """Parses a scenario file, and adds the key that the first line of a counterexample implies."""
+    implied = {"seeded_ties": False} if _native.is_saved_case(text) else {}
+    return implied | tomllib.loads(text)

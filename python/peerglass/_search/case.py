@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 from peerglass import _native
 from peerglass._drawing import saving
 from peerglass._native import PeerglassError
+from peerglass._scenario.file_form import keys_in
 from peerglass._scenario.protocol_keys import ProtocolTables
 from peerglass._scenario.resolved import Resolved
 from peerglass._search.counterexample import lacks_invariant, misfit
@@ -58,6 +59,8 @@ class Case(NamedTuple):
 
     def write(self, file: str | Path) -> Path:
         text = _native.move_case(self.text, self.file, Path(file)) if self.file else self.text
+        if "seeded_ties" not in tomllib.loads(text):
+            text = f"seeded_ties = true\n{text}"
         head = {"version": _VERSION} | (self.origin._asdict() if self.origin else {})
         return saving.write(file, f"{_MARK}{json.dumps(head)}\n{text}")
 
@@ -67,7 +70,7 @@ class Case(NamedTuple):
 
     def applied_to(self, scenario: Resolved, own: tuple[str, ...]) -> tuple[Resolved, list[str]]:
         """Returns the case with the code, parameters and `own` keys of `scenario`, and its gaps."""
-        keys, now = tomllib.loads(self.text), origin(scenario)
+        keys, now = keys_in(self.text), origin(scenario)
         before = self.origin or Origin(keys.get("protocol", "files"), [], [], _tables(keys))
         if before.protocol != now.protocol:
             raise PeerglassError(

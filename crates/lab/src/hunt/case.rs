@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::Path;
 
 use crate::invariants::Replay;
+use crate::scenario::seeded_ties::{self, HUNT_MARK};
 
 use super::Shrunk;
 
@@ -32,10 +33,9 @@ impl Case<'_> {
 
     /// Returns the file's text: a comment that describes the violation, and the scenario.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
-        Ok(format!(
-            "{self}\n{}",
-            self.shrunk.scenario.moved_to(self.file).to_toml()?
-        ))
+        let scenario = self.shrunk.scenario.moved_to(self.file);
+        let text = seeded_ties::insert_if(true, &scenario, scenario.to_toml()?);
+        Ok(format!("{self}\n{text}"))
     }
 }
 
@@ -48,7 +48,7 @@ impl fmt::Display for Case<'_> {
                 |name| name.to_string_lossy().into_owned(),
             )
         };
-        writeln!(f, "# Found by peerglass hunt in {}.", name(self.scenario))?;
+        writeln!(f, "{HUNT_MARK} in {}.", name(self.scenario))?;
         self.shrunk
             .violation
             .to_string()

@@ -7,7 +7,7 @@ use peerglass_core::codec::SimulatedPeers;
 use peerglass_core::layout::Format;
 use peerglass_core::wire::WireError;
 use peerglass_core::{Codec, Describe, Peer, Time};
-use peerglass_sim::internal::{Detailed, Intervention, Sieve};
+use peerglass_sim::internal::{Detailed, Intervention, Ranked, Sieve};
 use peerglass_sim::queue::Stamp;
 use peerglass_sim::{ControlError, LinkFault, Violation};
 use peerglass_trace::internal::OperationTimes;
@@ -60,6 +60,9 @@ pub trait Controls {
 
     /// Visits every message in flight, with its arrival if that is scheduled.
     fn in_flight(&self, visit: &mut dyn FnMut(&Packet<'_>, Option<Arrival>));
+
+    /// Returns the key by which the event queue orders an event.
+    fn rank(&self, stamp: Stamp) -> Ranked;
 
     /// Visits the timers of the peers that are up, each with its position in the event queue.
     fn timers(&self, visit: &mut dyn FnMut(Stamp, &dyn Describe));

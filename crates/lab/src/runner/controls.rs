@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use peerglass_core::codec::PacketView;
 use peerglass_core::{Describe, Peer, Time};
-use peerglass_sim::internal::{Detailed, Intervention, Sieve, SimulationExt, WatchedSimulationExt};
+use peerglass_sim::internal::{
+    Detailed, Intervention, Ranked, Sieve, SimulationExt, WatchedSimulationExt,
+};
 use peerglass_sim::queue::Stamp;
 use peerglass_sim::{Frames, Interception, Violation};
 use peerglass_trace::internal::{CauseExt, OperationTimes};
@@ -95,6 +97,10 @@ impl<S: Adapter> Controls for Run<WatchOf<S>, S> {
                 flying.due.map(|stamp| (stamp, flying.sent.record())),
             );
         });
+    }
+
+    fn rank(&self, stamp: Stamp) -> Ranked {
+        self.simulation().rank(stamp)
     }
 
     fn timers(&self, visit: &mut dyn FnMut(Stamp, &dyn Describe)) {

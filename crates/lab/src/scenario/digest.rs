@@ -112,6 +112,7 @@ impl Canonical for Origin {
             unless_default(&self.transport),
             unless_default(&self.resumed),
             unless_default(&self.population),
+            unless_default(&self.breaks_ties_by_number),
         ];
         tuple("Origin", &Vec::from_iter(settings.into_iter().flatten()))
     }

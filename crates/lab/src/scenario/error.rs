@@ -72,6 +72,8 @@ pub struct Origin {
     pub(crate) population: super::Population,
     /// The `open_ended` key, if it is written. It affects no record, so the digest omits it.
     pub(crate) open_ended: Option<bool>,
+    /// Whether the `seeded_ties` key is `false`.
+    pub(crate) breaks_ties_by_number: bool,
     /// The latency model, if it was built in advance. A repeated run must not read files.
     pub(crate) latency: Option<Latency>,
     /// The files of measured durations that were read in advance, by their paths in the scenario.
@@ -92,6 +94,7 @@ impl PartialEq for Origin {
             == (other.model, other.transport, &other.resumed)
             && self.population == other.population
             && self.open_ended == other.open_ended
+            && self.breaks_ties_by_number == other.breaks_ties_by_number
     }
 }
 

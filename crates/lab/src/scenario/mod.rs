@@ -21,6 +21,7 @@
 //! | `open_ended` | `open_ended` |
 //! | `order` | `[[order]]` |
 //! | `resume` | `[[content]] resume` |
+//! | `seeded_ties` | `seeded_ties` |
 //!
 //! ```
 //! let text = r#"
@@ -59,6 +60,7 @@ mod protocol;
 mod resume;
 #[cfg(test)]
 pub(crate) mod samples;
+pub(crate) mod seeded_ties;
 #[doc(hidden)]
 pub mod short_forms;
 #[cfg(test)]
@@ -241,6 +243,7 @@ impl Scenario {
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
         let text = transport::insert(self, toml::to_string(self)?)?;
         let text = open_ended::insert(self, text);
+        let text = seeded_ties::insert_if(false, self, text);
         let text = population::insert(self, text)?;
         let text = resume::insert(self, text)? + &model::to_toml(self.model())?;
         match &self.protocol {

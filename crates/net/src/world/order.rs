@@ -1,10 +1,9 @@
 //! The order of simultaneous events, which the seed decides.
 //!
-//! The simulator breaks ties by peer number, which would hide every race between two senders. So a
-//! frame that is due at about the same time as one of another link arrives a little early or late,
-//! and applications that are ready together run in a random order. A frame that coincides with no
-//! other takes exactly its transport's delay. The seed 0 varies nothing, and gives the simplest
-//! run.
+//! Two senders also race if their frames are only nearly simultaneous. So a frame that is due at
+//! about the same time as one of another link arrives a little early or late, and applications that
+//! are ready together run in a random order. A frame that coincides with no other takes exactly its
+//! transport's delay. The seed 0 varies nothing, and gives the simplest run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -11,7 +11,7 @@ use pyo3::types::PyDict;
 use super::Packet;
 use crate::error::PeerglassError;
 
-/// An event's sort key in the simulator's queue (a `Stamp`): its time in nanoseconds, its
+/// An event's identity in the simulator's queue (a `Stamp`): its time in nanoseconds, its
 /// destination peer, its source, and the source's event counter.
 pub(super) type Key = (u64, u32, u32, u64);
 
@@ -25,15 +25,18 @@ pub(super) fn key(stamp: Stamp) -> Key {
     (stamp.time.as_nanos(), stamp.dest, stamp.source, stamp.order)
 }
 
-/// Converts an action. `delay` is in nanoseconds.
-pub(super) fn intervention(kind: &str, key: Option<Key>, delay: u64) -> PyResult<Intervention> {
-    let stamp = key.map(|(time, dest, source, order)| Stamp {
+pub(super) fn stamp((time, dest, source, order): Key) -> Stamp {
+    Stamp {
         time: Time::from_nanos(time),
         dest,
         source,
         order,
-    });
-    Ok(match (kind, stamp) {
+    }
+}
+
+/// Converts an action. `delay` is in nanoseconds.
+pub(super) fn intervention(kind: &str, key: Option<Key>, delay: u64) -> PyResult<Intervention> {
+    Ok(match (kind, key.map(stamp)) {
         ("heal", None) => Intervention::Heal,
         ("fire", Some(stamp)) => Intervention::Fire(stamp),
         ("deliver_in_flight", Some(stamp)) => Intervention::Deliver(stamp),

@@ -6,11 +6,12 @@ use core::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::Stamp;
+use super::ties::Ranked;
 
 #[derive(Clone, Debug)]
 pub(super) struct Late<T> {
     /// The stamp of each event and its index in `items`, earliest first.
-    heap: BinaryHeap<Reverse<(Stamp, u32)>>,
+    heap: BinaryHeap<Reverse<(Ranked, u32)>>,
     items: Vec<Option<T>>,
     free: Vec<u32>,
 }
@@ -26,13 +27,13 @@ impl<T> Late<T> {
 
     /// Returns the allocated bytes.
     pub(super) fn memory(&self) -> usize {
-        self.heap.capacity() * size_of::<(Stamp, u32)>()
+        self.heap.capacity() * size_of::<(Ranked, u32)>()
             + self.items.capacity() * size_of::<Option<T>>()
             + self.free.capacity() * size_of::<u32>()
     }
 
     /// Adds an entry with this stamp, and returns its empty item for the caller to fill.
-    pub(super) fn vacant_entry(&mut self, stamp: Stamp) -> &mut Option<T> {
+    pub(super) fn vacant_entry(&mut self, stamp: Ranked) -> &mut Option<T> {
         let at = self.free.pop().unwrap_or_else(|| {
             self.items.push(None);
             (self.items.len() - 1) as u32
@@ -49,12 +50,12 @@ impl<T> Late<T> {
     pub(super) fn visit(&self, visit: &mut dyn FnMut(&Stamp, &T)) {
         for Reverse((stamp, at)) in &self.heap {
             if let Some(item) = &self.items[*at as usize] {
-                visit(stamp, item);
+                visit(&stamp.stamp(), item);
             }
         }
     }
 
-    pub(super) fn first(&self) -> Option<Stamp> {
+    pub(super) fn first(&self) -> Option<Ranked> {
         self.heap.peek().map(|Reverse((stamp, _))| *stamp)
     }
 

@@ -3,9 +3,10 @@
 //! # The order
 //!
 //! Events are ordered by their [`Stamp`]: time, then destination, then source, then the source's
-//! counter. No two pending events have equal stamps (except a message and a duplicate that the
-//! caller made of it), and no component depends on which thread computes the event or in which
-//! order peers are computed. Any number of threads therefore gives the same result.
+//! counter. In a simulation, the seed ranks the sources, so that a low number gains nothing. No two
+//! pending events have equal stamps (except a message and a duplicate that the caller made of it),
+//! and no component depends on which thread computes the event or in which order peers are
+//! computed. Any number of threads therefore gives the same result.
 //!
 //! # Why windows
 //!
@@ -36,6 +37,7 @@
 mod chunks;
 mod late;
 mod ring;
+pub(crate) mod ties;
 
 #[cfg(test)]
 mod tests;
@@ -45,6 +47,7 @@ use peerglass_core::{Time, prefetch};
 use chunks::{Bucket, Chunks, Entry};
 use late::Late;
 use ring::Ring;
+use ties::{Ranked, Ties};
 
 /// The position of an event in the total order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,6 +78,7 @@ impl Stamp {
 pub struct Queue<T> {
     /// A window is `1 << shift` nanoseconds long.
     shift: u32,
+    ties: Ties,
     chunks: Chunks<T>,
     ring: Ring,
     /// Events in or before the open window that were pushed after it was opened.
@@ -91,10 +95,16 @@ pub struct Queue<T> {
 
 impl<T> Queue<T> {
     /// Creates an empty queue. The window width is `width` nanoseconds, rounded down to a power of
-    /// two and clamped to between about 1 µs and about 4 ms.
+    /// two and clamped to between about 1 µs and about 4 ms. Events are popped as their stamps
+    /// compare.
     #[must_use]
     pub fn new(width: u64) -> Self {
+        Self::with_ties(width, Ties::ByNumber)
+    }
+
+    pub(crate) fn with_ties(width: u64, ties: Ties) -> Self {
         Self {
+            ties,
             shift: (width | 1).ilog2().clamp(10, 22),
             chunks: Chunks::new(),
             ring: Ring::new(),
@@ -151,7 +161,7 @@ impl<T> Queue<T> {
         self.len += 1;
         let window = stamp.time.as_nanos() >> self.shift;
         if window < self.ring.next() {
-            self.late.vacant_entry(stamp)
+            self.late.vacant_entry(self.ties.rank(stamp))
         } else {
             self.ring.vacant_entry(window, stamp, &mut self.chunks)
         }
@@ -206,9 +216,11 @@ impl<T> Queue<T> {
                 .get(self.done)
                 .map(|packed| self.chunks.entry(*packed as u32).stamp);
             match (open, self.late.first()) {
-                (Some(open), Some(late)) if late < open => return Some((late, true)),
+                (Some(open), Some(late)) if late < self.ties.rank(open) => {
+                    return Some((late.stamp(), true));
+                }
                 (Some(open), _) => return Some((open, false)),
-                (None, Some(late)) => return Some((late, true)),
+                (None, Some(late)) => return Some((late.stamp(), true)),
                 (None, None) => {
                     if !self.open_next() {
                         return None;
@@ -263,10 +275,11 @@ impl<T> Queue<T> {
             sorted.push((stamp.time.as_nanos() & mask) << 32 | u64::from(index))
         });
         self.sorted.sort_unstable();
-        let mut ties: Vec<(Stamp, u64)> = Vec::new();
+        let mut ties: Vec<(Ranked, u64)> = Vec::new();
         for run in self.sorted.chunk_by_mut(|a, b| a >> 32 == b >> 32) {
             if run.len() > 1 {
-                let stamped = |packed: &u64| (chunks.entry(*packed as u32).stamp, *packed);
+                let stamped =
+                    |packed: &u64| (self.ties.rank(chunks.entry(*packed as u32).stamp), *packed);
                 ties.extend(run.iter().map(stamped));
                 ties.sort_unstable();
                 for (packed, (_, sorted)) in run.iter_mut().zip(ties.drain(..)) {

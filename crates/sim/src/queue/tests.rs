@@ -1,11 +1,12 @@
 //! The windowed queue pops in exactly the order of a plain binary heap.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 
 use peerglass_core::Time;
 use proptest::prelude::*;
 
+use super::ties::Ties;
 use super::{Queue, Stamp};
 
 #[derive(Clone, Debug)]
@@ -134,6 +135,50 @@ fn a_million_random_events_with_many_in_flight_keep_their_order() {
         both.push(both.now + after, rng.below(100) as u32, rng.below(3) as u32);
     }
     while both.pop(Time::MAX) {}
+}
+
+/// Pops two events from each of four sources at each of two peers. The `late` ones are pushed
+/// after their window has opened.
+fn simultaneous(ties: Ties, time: Time, late: usize) -> Vec<Stamp> {
+    let mut queue = Queue::with_ties(1_000_000, ties);
+    for i in (0..16).rev() {
+        let (dest, source, order) = (i % 2, i / 2 % 4, u64::from(i));
+        queue.push(
+            Stamp {
+                time,
+                dest,
+                source,
+                order,
+            },
+            (),
+        );
+        if i as usize == late {
+            queue.first();
+        }
+    }
+    std::iter::from_fn(|| Some(queue.pop(Time::MAX)?.0)).collect()
+}
+
+#[test]
+fn the_seed_orders_simultaneous_sources_evenly_and_each_keeps_its_own_order() {
+    for may_be_instant in [false, true] {
+        let mut counts = BTreeMap::new();
+        for seed in test_support::seeds(0..60) {
+            for time in (0..100).map(Time::from_millis) {
+                let ties = Ties::seeded(seed, may_be_instant);
+                let popped = simultaneous(ties, time, 0);
+                assert_eq!(popped, simultaneous(ties, time, 9));
+                assert_eq!((popped[0].source, popped[8].source), (0, 0));
+                assert!(popped.chunks(2).all(|it| it[0].order + 8 == it[1].order));
+                let order = (popped[0].dest, popped[2].source, popped[4].source);
+                *counts.entry(order).or_insert(0.0) += 1.0;
+            }
+        }
+        assert_eq!(counts.len(), if may_be_instant { 12 } else { 6 });
+        let mean = 6000.0 / counts.len() as f64;
+        let is_likely = |count: &f64| (count - mean).abs() < 5.0 * mean.sqrt();
+        assert!(counts.values().all(is_likely), "{counts:?}");
+    }
 }
 
 #[test]
