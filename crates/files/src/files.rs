@@ -1,6 +1,6 @@
 //! [`Files`]: the handle. Its operations are in the submodules.
 //!
-//! The `peerglass` command prints results as they arrive, so it calls hidden methods, which the
+//! The `peerglass` command prints results as they arrive, so it calls internal methods, which the
 //! public ones wrap. They are **unstable**, like [`crate::internal`]. Those that are not `async`
 //! block, and need a handle from [`Files::for_command`] or [`Files::operation`].
 

@@ -1,5 +1,5 @@
-//! Items that the `peerglass` command needs besides [`Files`](crate::Files): the types in its
-//! hidden methods, the parsers of flags, piped input and the wording of messages.
+//! Items that the `peerglass` command needs besides [`Files`](crate::Files): its crate-private
+//! methods and their types, the parsers of flags, piped input and the wording of messages.
 //!
 //! **Unstable.** Anything here, and any other hidden item, can change in any release.
 
