@@ -29,6 +29,7 @@ def test_predictions_of_logical_clocks(week: ModuleType) -> None:
     assert by_lamport.measured - by_vector.measured == surplus > 0
     assert week.added.verdict == "held"
     assert "strong_clock_condition" in week.summed.violation and week.summed.title == "Two messages"
+    assert "(3, 0) and (3, 2)" in " ".join(week.summed.violation.split())
 
 
 def test_the_attempts_at_synchronizing(week: ModuleType) -> None:

@@ -46,6 +46,8 @@ def test_predictions_of_the_counter(week: ModuleType) -> None:
     assert [call.result for call in week.counter.run.history][2:4] == [4, 4]
     assert {replica.value() for replica in week.counter.run.states.values()} == {3}
     assert "strong_convergence" in week.summed.violation
+    assert "they read 2 and 3" in " ".join(week.summed.violation.split())
+    assert [it.measured for it in week.counter.figures[:3]] == [36, 216, 6]
     without_duplicates = week.crdts.run_bug("merge-by-sum", max_faults=0)
     assert "strong_convergence" in without_duplicates.violation
 
@@ -67,6 +69,9 @@ def test_predictions_of_carts(week: ModuleType) -> None:
     assert week.values(week.play(week.TwoPhase, week.shopping)) == [["tea"]] * 3
     assert week.values(week.two_phase) == [["tea"]] * 3
     assert week.values(week.observed) == [["milk"]] * 3
+    first, second = ("milk", 0, 1), ("milk", 0, 2)
+    assert week.observed.states[2].payload == ({first, second}, {first})
+    assert week.values(week.play(week.ORSet, week.again)) == [["milk", "tea"]] * 3
     assert week.values(week.play(week.ORSet, week.contested)) == [[]] * 3
 
 
