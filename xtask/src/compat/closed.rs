@@ -32,7 +32,7 @@ pub(super) fn check(
 ) -> Result<Vec<String>, Failure> {
     let types_of = |file: &Path| {
         let api = serde_json::from_str(&read(file)?).ok();
-        let types = api.as_ref().and_then(closed_types);
+        let types = api.and_then(|api| Some((closed_types(&api)?, reexports(&api)?)));
         types.ok_or_else(|| format!("{} is not rustdoc's JSON as expected", file.display()))
     };
     let mut new = Vec::new();
@@ -40,8 +40,8 @@ pub(super) fn check(
         let moved = moves.iter().find(|moved| moved.to.name == library.name);
         let origin = moved.map_or(library, |moved| moved.from);
         let released = origin.released.as_deref().map(types_of).transpose()?;
-        let current = types_of(&library.current)?;
-        new.extend(added(released.unwrap_or_default(), current));
+        let (current, reexports) = types_of(&library.current)?;
+        new.extend(added(released.unwrap_or_default().0, current, &reexports));
     }
     Ok(judge(&new, listed))
 }
@@ -66,25 +66,46 @@ fn closed_types(api: &Value) -> Option<Vec<String>> {
         };
         let mut attributes = item["attrs"].as_array()?.iter();
         if is_closed && !attributes.any(|one| one == "non_exhaustive") {
-            let parts = api["paths"][id]["path"].as_array()?.iter();
-            let parts: Option<Vec<&str>> = parts.map(Value::as_str).collect();
-            paths.push(parts?.join("::"));
+            paths.push(path_of(api, id)?);
         }
     }
     Some(paths)
 }
 
+fn path_of(api: &Value, id: &str) -> Option<String> {
+    let parts = api["paths"][id]["path"].as_array()?.iter();
+    let parts: Option<Vec<&str>> = parts.map(Value::as_str).collect();
+    Some(parts?.join("::"))
+}
+
+/// Returns the path of each re-exported item, and the name under which it is exported.
+fn reexports(api: &Value) -> Option<Vec<(String, String)>> {
+    let items = api["index"].as_object()?.values();
+    let uses = items.filter(|item| item["visibility"] == "public");
+    Some(Vec::from_iter(uses.filter_map(|item| {
+        let used = item["inner"].get("use")?;
+        let path = path_of(api, &used["id"].to_string())?;
+        Some((path, used["name"].as_str()?.to_owned()))
+    })))
+}
+
 /// Returns the types of `current` that were not released. One that moved between modules is not
-/// new.
-fn added(mut released: Vec<String>, current: Vec<String>) -> Vec<String> {
+/// new, nor is one that is re-exported under its released name.
+fn added(
+    mut released: Vec<String>,
+    current: Vec<String>,
+    reexports: &[(String, String)],
+) -> Vec<String> {
     let (kept, mut new): (Vec<_>, Vec<_>) =
         current.into_iter().partition(|one| released.contains(one));
     released.retain(|one| !kept.contains(one));
     new.retain(|one| {
-        let name = one.rsplit("::").next();
+        let aliases = reexports.iter().filter(|(path, _)| path == one);
+        let mut names = Vec::from_iter(aliases.map(|(_, name)| Some(name.as_str())));
+        names.push(one.rsplit("::").next());
         let moved = released
             .iter()
-            .position(|old| old.rsplit("::").next() == name);
+            .position(|old| names.contains(&old.rsplit("::").next()));
         moved.map(|at| released.remove(at)).is_none()
     });
     new
@@ -120,6 +141,7 @@ mod tests {
             pub struct Fields { pub a: u8 }
             pub mod inner { pub struct Tuple(pub u8); }
             pub struct Unit;
+            pub use Unit as Old;
             #[non_exhaustive] pub enum Open { A }
             #[non_exhaustive] pub struct Growing { pub a: u8 }
             pub struct Mixed { pub a: u8, pub(crate) b: u8 }
@@ -136,14 +158,16 @@ mod tests {
         found.sort();
         let expected = ["a::Exhaustive", "a::Fields", "a::Unit", "a::inner::Tuple"];
         assert_eq!(found, expected);
+        assert_eq!(reexports(&api).unwrap(), [("a::Unit".into(), "Old".into())]);
     }
 
     #[test]
-    fn a_moved_type_is_not_new_but_its_namesake_is() {
+    fn a_moved_or_renamed_type_is_not_new_but_its_namesake_is() {
         let paths = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
         let new = added(
-            paths("a::Config a::old::Mode"),
-            paths("a::b::Config a::Config a::new::Mode"),
+            paths("a::Config a::old::Mode a::Deed"),
+            paths("a::b::Config a::Config a::new::Mode a::Action"),
+            &[("a::Action".into(), "Deed".into())],
         );
         assert_eq!(new, ["a::b::Config"]);
     }
