@@ -81,10 +81,10 @@ function drawBar({ surface, view, span, x }, bar, y, height) {
     .stroke(line, width, bar.end === null ? [5, 3] : []);
   if (bar.end === null) surface.explain("dashed bar: not finished");
   surface.target({ note: bar }, height / 2, { x: left, y }, { x: right, y });
-  const mark = bar.impossible ? "✕ impossible" : null;
-  const text = mark ? `${mark}: ${bar.label}` : bar.label;
+  const verdict = bar.impossible ? "✕ impossible" : null;
+  const text = verdict ? `${verdict}: ${bar.label}` : bar.label;
   const look = { bold: bar.highlighted, pale: !hasStarted(bar, view.cursor), needed: true };
-  if (!surface.isLarge) look.shorter = mark ?? bar.label.split(":")[0];
+  if (!surface.isLarge) look.shorter = verdict ?? bar.label.split(":")[0];
   const block = surface.block(text, { ...look, wrap: Math.max(box.width - 6, 80) });
   surface.placer.reserve(box);
   if (block.width <= box.width && block.height <= height) surface.inscribe(block, box, look);
