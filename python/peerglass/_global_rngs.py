@@ -17,8 +17,8 @@ from contextlib import suppress
 from typing import Any, NamedTuple, Self, TypeVar
 
 from peerglass._outcome import Setup
+from peerglass._scenario.unused_seed import Position, position, seeders
 from peerglass._search import probes
-from peerglass._unused_seed import Position, position, seeders
 from peerglass._warn import warn
 from peerglass.protocol import Protocol
 

@@ -10,9 +10,9 @@ from typing import Any
 
 from peerglass import pictures
 from peerglass._native import PeerglassError
-from peerglass._notes import add_note
 from peerglass._search import Request, counterexample
 from peerglass._search.case import Case
+from peerglass._search.notes import add_note
 from peerglass._search.result import Finding, Result, Verdict
 from peerglass._search.story import in_lines as in_lines
 from peerglass._search.story import links

@@ -19,9 +19,9 @@ from random import Random
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from peerglass import _unused_seed
 from peerglass._interrupt import DeferredInterrupt
 from peerglass._native import PeerglassError
+from peerglass._scenario import unused_seed
 from peerglass._world.faults import PARTITIONS, Fault, Injector, Line, Point
 from peerglass._world.found import Outcome, Plan, WorldFound
 from peerglass._world.frames import Signature
@@ -186,7 +186,7 @@ class Search:
         failures.expected = self._expected if plan.faults else None
         try:
             with (
-                _unused_seed.unreported(),
+                unused_seed.unreported(),
                 warnings.catch_warnings(action="error", category=WorldWarning),
                 world,
             ):

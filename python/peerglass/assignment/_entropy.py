@@ -14,7 +14,7 @@ from contextlib import ExitStack, contextmanager
 from types import MethodType
 from typing import Any
 
-from peerglass import _unused_seed
+from peerglass._scenario import unused_seed
 
 
 @contextmanager
@@ -29,7 +29,7 @@ def seeded(label: str) -> Iterator[None]:
     def seed(rng: random.Random, a: Any = None, version: int = 2) -> None:
         real_seed(rng, entropy.getrandbits(128) if a is None else a, version)
 
-    with _unused_seed.unreported(), ExitStack() as undo:
+    with unused_seed.unreported(), ExitStack() as undo:
         for owner, name, replacement in [
             (os, "urandom", urandom),
             (random, "_urandom", urandom),

@@ -10,7 +10,7 @@ const PACKAGE: &str = "python/peerglass/";
 
 /// The top-level modules and packages, one level in each string, from the bottom.
 const LEVELS: &[&str] = &[
-    "_features _guesses _interrupt _moved _native _notes _owner _platform _secrets _unused_seed \
+    "_features _guesses _interrupt _moved _native _owner _platform _secrets \
      _values _warn interception progress show units",
     "_forgery _outcome _scenario _swarm bittorrent discovery faults kademlia keys protocol slips \
      swarm",
