@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from pathlib import Path
 from typing import Any
 
@@ -219,3 +220,58 @@ def test_neither_its_wording_nor_a_later_crash_excuses_an_exception() -> None:
         world.run(dropped(lambda: STARTS["held task"](lambda: alice.call("service", "*"))))
         world.run_for(60)
         world.crash("alice")
+
+
+async def before_finally(peer: net.Net) -> None:
+    try:
+        asserts(peer)
+    finally:
+        await forever()
+
+
+async def before_exit(peer: net.Net) -> None:
+    async with contextlib.AsyncExitStack() as stack:
+        stack.push_async_callback(forever)
+        asserts(peer)
+
+
+async def beside_a_slow_task(peer: net.Net) -> None:
+    async def slow() -> None:
+        try:
+            await forever()
+        finally:
+            await asyncio.sleep(100)
+
+    async with asyncio.TaskGroup() as group:
+        group.create_task(slow())
+        group.create_task(asserts_in_a_group(peer))
+
+
+async def in_a_plain_future(_: net.Net) -> None:
+    future = asyncio.Future()
+    future.set_exception(AssertionError("planted"))
+    await forever()
+
+
+@pytest.mark.parametrize("is_crashed", [False, True])
+@pytest.mark.parametrize(
+    "application", [before_finally, before_exit, beside_a_slow_task, in_a_plain_future]
+)
+def test_an_assertion_that_is_held_back_fails_the_test(application: Any, is_crashed: bool) -> None:
+    with pytest.raises(AssertionError, match="planted"), World() as world:
+        world.start("bob", application)
+        world.run_for(3)
+        if is_crashed:
+            world.crash("bob")
+
+
+def test_an_assertion_that_is_caught_is_no_failure() -> None:
+    async def supervisor(peer: net.Net) -> None:
+        try:
+            asserts(peer)
+        except AssertionError:
+            await forever()
+
+    with World() as world:
+        world.start("bob", supervisor)
+        world.run_for(3)

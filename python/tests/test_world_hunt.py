@@ -224,18 +224,12 @@ def test_a_handler_may_refuse_on_purpose_after_a_fault(
     assert "KeyError" in caplog.text
 
 
-@pytest.mark.parametrize(
-    ("module", "folder", "is_found"),
-    [
-        ("library", "site-packages", True),
-        ("helpers", "src", False),
-        (f"{__name__}.helpers", "site-packages", False),
-    ],
-)
-def test_only_the_application_refuses_on_purpose(module: str, folder: str, is_found: bool) -> None:
-    names: dict[str, Any] = {"__name__": module}
-    exec(compile("def get(item): raise KeyError", f"/{folder}/{module}.py", "exec"), names)
-    found = World.hunt(shop("request", lambda it: names["get"](it)), runs=15, **CRASHES)
+@pytest.mark.parametrize("folder", ["src", "site-packages"])
+@pytest.mark.parametrize(("name", "is_found"), [("require_cart", False), ("__getitem__", True)])
+def test_a_refusal_does_not_depend_on_a_path(name: str, is_found: bool, folder: str) -> None:
+    names: dict[str, Any] = {"__name__": "carts"}
+    exec(compile(f"def {name}(item): raise KeyError", f"/{folder}/carts.py", "exec"), names)
+    found = World.hunt(shop("request", lambda it: names[name](it)), runs=15, **CRASHES)
     assert isinstance(found.error, KeyError) == is_found
 
 
@@ -377,3 +371,46 @@ def test_a_result_without_a_failure_is_unpickled_also_as_0_1_4_wrote_it(kinds: l
     del found._verdict
     old = pickle.dumps(found, 0).replace(b"_world.found", b"_world_found")
     assert bool(pickle.loads(old)) == bool(pickle.loads(new)) == bool(kinds)
+
+
+@pytest.mark.parametrize("delay", [None, 0.01])
+def test_a_crash_can_precede_a_callback(delay: float | None, tmp_path: Path) -> None:
+    async def test(world: World) -> None:
+        async def store(peer: net.Net) -> None:
+            loop = asyncio.get_running_loop()
+            async for item in peer:
+                if isinstance(item, net.Message):
+                    item.accept()
+                    if delay is None:
+                        loop.call_soon(orders.append, item.text)
+                    else:
+                        loop.call_later(delay, orders.append, item.text)
+
+        orders: list[str] = []
+        alice, _ = world.open("alice"), world.start("bob", store)
+        await (await alice.send(world.introduce("alice", "bob"), "rolls")).delivered()
+        await asyncio.sleep(10)
+        assert orders
+
+    found = World.hunt(test, runs=40, **CRASHES)
+    assert "bob is about to run the callback list.append" in str(found)
+    assert World.recheck(test, found.save(tmp_path / "bug.json"), runs=1).broken
+
+
+@pytest.mark.parametrize("is_task", [False, True])
+def test_a_crash_may_come_between_an_exception_and_its_handler(is_task: bool) -> None:
+    async def parse() -> None:
+        raise ValueError
+
+    async def application(_: net.Net) -> None:
+        future = asyncio.create_task(parse()) if is_task else asyncio.Future[None]()
+        if not is_task:
+            asyncio.get_running_loop().call_later(1, future.set_exception, ValueError())
+        with pytest.raises(ValueError):
+            await future
+
+    def test(world: World) -> None:
+        world.start("bob", application)
+        world.run_for(5)
+
+    assert not (found := World.hunt(test, runs=12, **CRASHES)), found

@@ -20,6 +20,7 @@ from peerglass._native import PeerglassError
 from peerglass._search.notes import add_note
 from peerglass._world.frames import Signature, is_deliberate, leaves, signature
 from peerglass._world.process import Process
+from peerglass._world.unwinding import pending_exceptions
 
 
 class _Origin(NamedTuple):
@@ -58,7 +59,7 @@ class Failures:
         if process.is_killed or self.first.done():
             return
         where, now = f"raised by a handler in {process}", self._loop.time()
-        if mistakes := [it for it in leaves(error) if isinstance(it, AssertionError | NameError)]:
+        if mistakes := mistakes_in(error):
             self._fail(mistakes[0], where, now)
             return
         for it in leaves(error):
@@ -75,6 +76,16 @@ class Failures:
         is_stopped = is_of_stopped_peer(future._exception)
         future._origin = _Origin(next(self._numbers), process, self._loop.time(), turn, is_stopped)
         self._is_search_needed = True
+
+    def note_foreign_future(self) -> None:
+        """Notes that some future will not tell when it gets an exception."""
+        self._is_search_needed = True
+
+    def fail_if_unwinding(self, task: asyncio.Task[Any], process: Process) -> None:
+        """Fails the test with a mistake that the unfinished clean-up of a task holds back."""
+        for error in pending_exceptions(task):
+            for mistake in mistakes_in(error):
+                self._fail(mistake, f"still waiting for a clean-up in {process}", self._loop.time())
 
     def lose(
         self, future: asyncio.Future[Any], error: BaseException, test: Process, turn: int
@@ -102,6 +113,8 @@ class Failures:
         # The loop does not see every future being created, such as that of `gather`.
         futures = [it for it in gc.get_objects() if issubclass(type(it), asyncio.Future)]
         found = [it for it in futures if is_unretrieved(it) and it.get_loop() is self._loop]
+        # One of unknown origin may belong to a killed process, which would excuse it.
+        found = [it for it in found if _origin(it) or not is_operational(it._exception)]
         self._is_search_needed = bool(found)
         return sorted(found, key=lambda it: (_origin(it) or (-1,))[0])
 
@@ -112,6 +125,11 @@ class Failures:
         if not self.first.done():
             add_note(error, f"{where} at {time:.3f} s of World(seed={self._seed})")
             self.first.set_result(error)
+
+
+def mistakes_in(error: BaseException) -> list[BaseException]:
+    """Returns those parts of an exception that no program raises on purpose."""
+    return [it for it in leaves(error) if isinstance(it, AssertionError | NameError)]
 
 
 def is_unretrieved(future: asyncio.Future[Any]) -> bool:

@@ -1,12 +1,13 @@
 """The faults that a hunt injects into a world.
 
-A fault is tied to a step of a task instead of a time. That puts crashes into the short gaps between
-two awaits, and a fault stays in place when shrinking removes an earlier one.
+A fault is tied to a step of a task or to a callback, instead of a time. That puts crashes into the
+short gaps between two awaits, and a fault stays in place when shrinking removes an earlier one.
 """
 
 from __future__ import annotations
 
 import asyncio
+import functools
 import os
 from collections import Counter
 from dataclasses import dataclass
@@ -14,6 +15,7 @@ from types import FrameType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from peerglass._world.frames import is_users
+from peerglass._world.loop import Step
 
 if TYPE_CHECKING:
     from peerglass.world import World
@@ -23,12 +25,12 @@ PARTITIONS = ("partition", "healing-partition")
 
 
 class Point(NamedTuple):
-    """The moment before or after a task runs from one await to the next."""
+    """The moment before or after a task runs from one await to the next, or a callback runs."""
 
     peer: str | None
     """The task's peer, or `None` for the test."""
     function: str
-    """The user's innermost function in which the task waited, if any."""
+    """The user's innermost function in which the task waited, if any, or the callback."""
     step: int
     """How often the peer's tasks have continued there, including this time."""
     is_after: bool
@@ -76,33 +78,38 @@ class Injector:
         self.injected: list[Injected] = []
         self.points: dict[Line, list[Point]] = {}
         self._steps: Counter[tuple[str | None, str]] = Counter()
-        self._running: list[tuple[Point, asyncio.Task[Any]]] = []
+        self._running: list[tuple[Point, Step]] = []
         self._loop.after_time, self._loop.before_time = self._before_steps, self._after_steps
 
     def _before_steps(self) -> None:
-        for process, task in self._loop.ready_tasks():
-            frame = _waiting_in(task)
-            function, line = (frame.f_code.co_qualname, frame.f_lineno) if frame else ("", 0)
+        for process, step in self._loop.ready_steps():
+            if isinstance(step, asyncio.Task):
+                frame = _waiting_in(step)
+                function, line = (frame.f_code.co_qualname, frame.f_lineno) if frame else ("", 0)
+            elif process.name is not None and (name := _callback_name(step)):
+                function, line = f"the callback {name}", 0
+            else:
+                continue
             peer = process.name
             self._steps[peer, function] += 1
             before = Point(peer, function, self._steps[peer, function], is_after=False)
             after = before._replace(is_after=True)
             for point in (before, after):
                 self.points.setdefault(Line(peer, function, line, point.is_after), []).append(point)
-            self._running.append((after, task))
-            self._inject_at(before, task)
+            self._running.append((after, step))
+            self._inject_at(before, step)
 
     def _after_steps(self) -> bool:
         """Comes before the peers take the calls of those steps, which a crash therefore loses."""
         count, steps, self._running = len(self.injected), self._running, []
-        for point, task in steps:
-            self._inject_at(point, task)
+        for point, step in steps:
+            self._inject_at(point, step)
         return len(self.injected) > count
 
-    def _inject_at(self, point: Point, task: asyncio.Task[Any]) -> None:
+    def _inject_at(self, point: Point, step: Step) -> None:
         for fault in self._faults:
             if fault.at == point and self._is_possible(fault):
-                self.injected.append(Injected(fault, self._loop.time(), _in_words(point, task)))
+                self.injected.append(Injected(fault, self._loop.time(), _in_words(point, step)))
                 self._inject(fault)
 
     def _is_possible(self, fault: Fault) -> bool:
@@ -142,10 +149,24 @@ def _waiting_in(task: asyncio.Task[Any]) -> FrameType | None:
     return found
 
 
-def _in_words(point: Point, task: asyncio.Task[Any]) -> str:
+def _callback_name(callback: Any) -> str | None:
+    """Returns `None` for a callback of asyncio or this package, which only wakes a task."""
+    while isinstance(callback, functools.partial):
+        callback = callback.func
+    module = getattr(callback, "__module__", None)
+    module = module or type(getattr(callback, "__self__", None)).__module__
+    if module.partition(".")[0] in ("asyncio", "_asyncio", "peerglass"):
+        return None
+    return getattr(callback, "__qualname__", type(callback).__qualname__)
+
+
+def _in_words(point: Point, step: Step) -> str:
     who = point.peer or "the test"
-    if frame := _waiting_in(task):
+    runs = f"{who} {'has just run' if point.is_after else 'is about to run'}"
+    if not isinstance(step, asyncio.Task):
+        return f"{runs} {point.function}"
+    if frame := _waiting_in(step):
         place = f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
         verb = "has just reached" if point.is_after else "is about to continue from"
         return f"{who} {verb} {place}"
-    return f"{who} {'has just run' if point.is_after else 'is about to run'}"
+    return runs

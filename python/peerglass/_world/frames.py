@@ -6,7 +6,6 @@ import dis
 import os
 import sys
 import traceback
-from pathlib import PurePath
 from types import FrameType
 from typing import NamedTuple
 
@@ -15,7 +14,7 @@ _SYSTEM = sys.stdlib_module_names | {
     *("IPython", "ipykernel", "jupyter_client", "zmq", "tornado", "debugpy", "_pydevd_bundle"),
 }
 """The packages that are not under test, and so keep the system's clocks and seeds."""
-_INSTALLED = {"site-packages", "dist-packages"}
+_LOOKUPS = ("__getitem__", "__delitem__", "__missing__", "__getattr__")
 
 
 class Signature(NamedTuple):
@@ -64,9 +63,9 @@ def signature(error: BaseException) -> Signature:
 
 
 def is_deliberate(error: BaseException) -> bool:
-    """Returns whether a handler's exception began at a `raise` statement of the application.
+    """Returns whether a handler's exception began at a `raise` statement in the user's code.
 
-    That is the handler's package, wherever it is, and all code that is not installed.
+    In another package than the handler's, a failed `carts[key]` is as accidental as with a `dict`.
     """
     last = error.__traceback__
     while last and last.tb_next:
@@ -74,7 +73,6 @@ def is_deliberate(error: BaseException) -> bool:
     if last is None or not is_users(last.tb_frame):
         return False
     handler = next(it for it, _ in traceback.walk_tb(error.__traceback__) if is_users(it))
-    is_installed = _INSTALLED.intersection(PurePath(last.tb_frame.f_code.co_filename).parts)
-    if is_installed and _package(last.tb_frame) != _package(handler):
+    if last.tb_frame.f_code.co_name in _LOOKUPS and _package(last.tb_frame) != _package(handler):
         return False
     return dis.opname[last.tb_frame.f_code.co_code[last.tb_lasti]] == "RAISE_VARARGS"

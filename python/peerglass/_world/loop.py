@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import selectors
+import sys
 import threading
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
@@ -20,13 +21,15 @@ from random import Random
 from typing import Any
 
 from peerglass import _native
-from peerglass._world.failures import Failures, is_operational
+from peerglass._world.failures import Failures, is_operational, mistakes_in
 from peerglass._world.process import Process
 from peerglass._world.resources import Resources
 
 # Bounds of one simulation step, in seconds. The minimum keeps a task that never waits from
 # stopping the clock, and the maximum keeps Ctrl-C responsive.
 _LEAST, _MOST = 1e-6, 60.0
+
+Step = asyncio.Task[Any] | Callable[..., object]
 
 
 class _Selector(selectors.SelectSelector):
@@ -91,6 +94,7 @@ class _Loop(asyncio.SelectorEventLoop):
     _ready: deque[Any]
     _scheduled: list[Any]
     _selector: _Selector
+    _clock_resolution: float
     _asyncgens: Any
     _transports: Any
 
@@ -159,11 +163,16 @@ class _Loop(asyncio.SelectorEventLoop):
             if owner is process and not task.done():
                 self._kill_task(task, process)
 
-    def ready_tasks(self) -> Iterator[tuple[Process, asyncio.Task[Any]]]:
-        """Yields the tasks that are about to run."""
-        for handle in list(self._ready):
-            if task := _task_of(handle._callback):
-                yield self._owner(handle), task
+    def tasks(self) -> list[tuple[asyncio.Task[Any], Process]]:
+        return [*self._tasks.items()]
+
+    def ready_steps(self) -> Iterator[tuple[Process, Step]]:
+        """Yields the tasks and the plain callbacks that are about to run."""
+        end = self._now + self._clock_resolution
+        timers = self._scheduled if self._scheduled and self._scheduled[0].when() < end else ()
+        for handle in (*self._ready, *sorted(it for it in timers if it.when() < end)):
+            if not handle.cancelled():
+                yield self._owner(handle), _task_of(handle._callback) or handle._callback
 
     def is_idle(self) -> bool:
         return not self._ready
@@ -197,6 +206,12 @@ class _Loop(asyncio.SelectorEventLoop):
 
     def create_future(self) -> asyncio.Future[Any]:
         return _Future(next(self._future_numbers), self)
+
+    def get_debug(self) -> bool:
+        # This call is all that a loop sees of `asyncio.Future()`.
+        if sys._getframe(1).f_globals.get("__package__") not in ("asyncio", __package__):
+            self.failures.note_foreign_future()
+        return super().get_debug()
 
     def create_task(self, coro: Any, **options: Any) -> asyncio.Task[Any]:
         context = options.get("context")
@@ -342,7 +357,12 @@ def _task_of(callback: Any) -> asyncio.Task[Any] | None:
 def _mark_cancelled(task: Any, process: Process) -> None:
     """Cancels a task in the eyes of those that await it, without resuming its coroutine."""
     if not task.done():
+        waiter = task._fut_waiter
+        if (error := getattr(waiter, "_exception", None)) is not None:
+            # The task was about to retrieve it.
+            if not mistakes_in(error):
+                waiter.exception()
         # A queue that outlives the process must not hand an item to its dead reader.
-        if getattr(task._fut_waiter, "process", None) is process:
-            task._fut_waiter.cancel()
+        elif getattr(waiter, "process", None) is process:
+            waiter.cancel()
         asyncio.Future.cancel(task)

@@ -84,6 +84,9 @@ class Runner:
             why = {"message": "exception was never retrieved", "exception": future.exception()}
             self.loop.call_exception_handler({**why, "future": future})
         failures.fail_if_lost()
+        killed = [(task, process) for process in self._killed for task in process.killed_tasks]
+        for task, process in (*killed, *self.loop.tasks()):
+            failures.fail_if_unwinding(task, process)
         if not failures.first.done():
             return
         self._has_failed, hidden = True, failures.first.result()
