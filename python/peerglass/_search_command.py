@@ -102,12 +102,11 @@ def _scenario(file: Path, name: str, peers: int | None) -> Scenario:
         raise PeerglassError(f"{file} defines no `{name}`: name a Scenario or a Protocol class")
     value = members[name or _only_name(file, members)]
     if _is_protocol(value):
-        if not name:
-            print(
-                f"warning: {file} defines no Scenario, so {value.__name__} gets no asks and no "
-                "invariants: add `scenario = pg.Scenario(…)` outside any function or `if`",
-                file=sys.stderr,
-            )
+        print(
+            f"warning: a class is no Scenario, so {value.__name__} gets no asks and no invariants: "
+            "add `scenario = pg.Scenario(…)` outside any function or `if`, and search that",
+            file=sys.stderr,
+        )
         return Scenario(value, peers=peers or _DEFAULT_PEERS)
     if inspect.isfunction(value):
         try:

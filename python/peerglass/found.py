@@ -93,6 +93,11 @@ class Found:
         vars(self).update(state | ({"_result": Result.of(old["request"], old)} if old else {}))
 
     @property
+    def decided(self) -> bool:
+        """False if an invariant was not evaluated or cannot be trusted, unlike with other gaps."""
+        return self._result.verdict is not Verdict.UNDECIDED
+
+    @property
     def covered(self) -> str:
         """A description of the runs that were searched."""
         return _covered(self._result)

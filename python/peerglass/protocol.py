@@ -24,6 +24,7 @@ from typing import (
 
 from peerglass import _native, _platform, _values
 from peerglass._native import Context, Peer, PeerglassError
+from peerglass._scenario import slots
 from peerglass._scenario.arguments import peer_number
 from peerglass._scenario.iterables import in_order
 from peerglass.show import _Marked
@@ -102,6 +103,10 @@ class Protocol:
     """
 
     survives: tuple[str, ...] = ()
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        super().__init_subclass__(**options)
+        slots.store_in_dict(cls)
 
     def start(self, cx: Context) -> None:
         """Called when the peer starts, also after a crash."""

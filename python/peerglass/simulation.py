@@ -80,7 +80,7 @@ class Simulation:
         observe: str = "full",
         force: bool = False,
     ) -> None:
-        arguments.refuse_lazy_invariants(laws)
+        arguments.check_invariants(laws)
         actions = _checked(actions, intercept)
         holder = None if folder else _platform.HeldFolder()
         self._folder = Path(folder or (holder.name if holder else "."))

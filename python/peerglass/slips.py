@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any
 
-from peerglass._native import PeerglassError
+from peerglass._native import Context, PeerglassError
 from peerglass._scenario import unreached
 from peerglass._warn import warn
 from peerglass.bittorrent import BitTorrent
@@ -64,9 +64,15 @@ def _slips(protocol: type[Protocol]) -> Iterator[str]:
     set_somewhere = {name for of in own for name in _names(of)}
     for name in survivors(protocol):
         if name not in set_somewhere:
-            near = difflib.get_close_matches(name, set_somewhere, 1, 0.7)
-            hint = f": did you mean `{near[0]}`?" if near else ""
-            yield f"`{name}` is listed in `survives` but never assigned{hint}"
+            yield f"`{name}` is listed in `survives` but {_why_unset(name, set_somewhere, own)}"
+
+
+def _why_unset(name: str, used: set[str], own: list[type[Protocol]]) -> str:
+    for of in own if name.startswith("__") else ():
+        if (mangled := f"_{of.__name__.lstrip('_')}{name}") in used:
+            return f"Python renames a private attribute: list `{mangled}`"
+    near = difflib.get_close_matches(name, used - {*dir(Context)}, 1, 0.7)
+    return f"never assigned: did you mean `{near[0]}`?" if near else "never assigned"
 
 
 def _wrong_signatures(protocol: type[Protocol]) -> Iterator[str]:

@@ -437,18 +437,12 @@ class Phases(pg.Protocol):
         self.phase = self.start
 
 
-class Slotted(pg.Protocol):
-    __slots__ = ("count",)
-
-
 def test_functions_in_a_state_are_told_apart_or_refused() -> None:
     assert pg.Scenario(Defaults, peers=1, asks=GO, laws=silent).check(0).broken
     with pytest.raises(
         pg.PeerglassError, match=r"`phase` of p0 holds <bound method.*store its name"
     ):
         pg.Scenario(Phases, peers=1).check()
-    with pytest.raises(pg.PeerglassError, match="__slots__"):
-        pg.Scenario(Slotted, peers=1).check()
 
 
 @pytest.mark.parametrize(

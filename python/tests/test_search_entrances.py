@@ -185,6 +185,7 @@ def test_what_a_search_cannot_do_is_refused() -> None:
         ("def scenario(): return pg.Scenario(protocol='raft')", "bank.py", 0, "log-matching"),
         ("other = lab", "bank.py", 2, "choose one, as in bank.py:lab"),
         ("del lab, Bank", "bank.py", 2, "defines no Scenario"),
+        ("", "bank.py:Bank", 0, "so Bank gets no asks"),
         ("del lab", "bank.py", 0, "so Bank gets no asks and no invariants: add `scenario"),
         ("def f(:", "bank.py", 2, "SyntaxError"),
         ("", "bank.py:nothing", 2, "defines no `nothing`"),

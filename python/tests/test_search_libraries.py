@@ -138,17 +138,7 @@ def test_a_peer_that_cannot_repeat_itself_is_a_gap() -> None:
     assert found and found.broken is None
 
 
-def test_slots_need_no_copy_and_the_model_checker_names_hunt() -> None:
-    class Slotted(pg.Protocol):
-        __slots__ = ("count",)
-
-        def on_command(self, amount: int, cx: pg.Context) -> None:
-            self.count = amount
-
-    slotted = lab(Slotted, invariants=[lambda it: not hasattr(it.peers[0].state, "count")])
-    assert slotted.hunt().broken and slotted.check(events=3).broken
-    with pytest.raises(pg.PeerglassError, match=r"`__slots__`.*`hunt`"):
-        slotted.check()
+def test_the_model_checker_names_hunt() -> None:
     with pytest.raises(pg.PeerglassError) as refused:
         lab().check()
     assert "`hunt` needs no copy" in refused.value.__notes__[-1]

@@ -6,6 +6,7 @@ version forgets that vote when the winner thanks it.
 
 from __future__ import annotations
 
+import contextlib
 import importlib.util
 import sys
 from pathlib import Path
@@ -102,7 +103,7 @@ STYLES = {
     "sentinel of a class": marker("NOBODY", "class Nobody: pass\nNOBODY = Nobody()"),
     "list as a sentinel": marker("NOBODY", "NOBODY = []"),
     "enum": marker("Vote.NONE", "class Vote(enum.Enum): NONE = 1", gaps=""),
-    "slots": Style(member="__slots__ = ('vote',)", gaps="check"),
+    "slots": Style(member="__slots__ = ('vote', 'leads')"),
     "helper with slots": stored(
         "self.box.vote", "self.box = Box()", head="class Box: __slots__ = ('vote',)"
     ),
@@ -157,13 +158,63 @@ def test_the_verdict_is_the_true_one_or_a_gap(
     try:
         found = lab.check(0) if method == "check" else lab.hunt(runs=60, seed=seed, kinds=[])
     except pg.PeerglassError:
-        assert method == "check" and name in ("slots", "closure")
+        assert method == "check" and name == "closure"
         return
     if is_wrong:
         assert "two leaders" in str(found.broken), found
         assert lab.recheck(found.save(tmp_path / "case.json")).broken == found.broken
     else:
         assert found.broken is None and (not found or method in STYLES[name].gaps), found
+
+
+BANK = """
+import peerglass as pg
+class Slots: __slots__ = ("balance", "seen")
+class Base(pg.Protocol):
+    def start(self, cx): self.balance, self.seen = 0, set()
+    def on_command(self, amount, cx): cx.send(1, amount)
+    def on_message(self, sender, amount, cx):
+        self.balance += amount * (amount not in self.seen)
+        self.seen.add(amount)
+{}
+    survives = {}
+def once(world): assert world.peers[1].state.balance <= 10
+lab = pg.Scenario(Bank, peers=2, asks=[pg.ask(0, 10, 1), pg.ask(0, 10, 5)], invariants=[once])
+"""
+DURABLE = {
+    "plain": "class Bank(Base):",
+    "slots": "class Bank(Base):\n    __slots__ = ('balance', 'seen')",
+    "inherited slots": "class Bank(Slots, Base):",
+    "property": "class Bank(Base):\n"
+    "    seen = property(lambda it: it._seen, lambda it, new: setattr(it, '_seen', new))",
+}
+
+
+@pytest.mark.parametrize("is_wrong", [False, True])
+@pytest.mark.parametrize("name", DURABLE)
+def test_every_engine_keeps_the_same_over_a_crash(
+    name: str, is_wrong: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = BANK.format(DURABLE[name], ("balance",) if is_wrong else ("balance", "seen"))
+    lab = imported(source, tmp_path / "src", monkeypatch).lab
+    with pytest.raises(pg.InvariantViolated) if is_wrong else contextlib.nullcontext():
+        lab.simulate(faults=[pg.crash(1, at=2, back=3)])
+    for found in (lab.check(1), lab.hunt(runs=100, kinds=["crash"])):
+        assert bool(found.broken) == is_wrong, found
+        if name == "property" and not is_wrong:
+            assert "the property `seen`" in str(found) and not found.decided
+        else:
+            assert found.decided and not found.gaps
+
+
+def test_a_second_search_does_not_pass_on_what_the_first_has_left(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    start = "def start(self, cx, seen=set()): self.balance, self.seen = 0, seen"
+    source = BANK.format(f"class Bank(Base):\n    {start}", ("balance",))
+    lab = imported(source, tmp_path / "src", monkeypatch).lab
+    for found in (lab.hunt(runs=30), lab.hunt(runs=30), lab.check(1)):
+        assert "`Bank.start.__defaults__` changed" in str(found.gaps), found
 
 
 RARE = """

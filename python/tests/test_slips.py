@@ -188,6 +188,7 @@ def _async(self: object, command: object, cx: object) -> Any:
         ({"Start": lambda *_: None}, "did you mean `start`"),
         ({"on_command": _async}, "has a `yield`"),
         ({"seen": []}, "all peers would share `seen`"),
+        ({"survives": ("sen",), "start": lambda self, cx: cx.send(0, self.seen)}, "`seen`"),
         ({"survives": ("vots",), "start": lambda self, cx: setattr(self, "vote", 1)}, "`vote`"),
     ],
 )
@@ -254,3 +255,23 @@ def test_on_start_is_named_unless_the_class_calls_it() -> None:
     with pytest.raises(pg.PeerglassError, match="`on_start` is never called: did you mean `start`"):
         pg.Scenario(Prefixed, peers=2)
     assert pg.Scenario(Calls, peers=2, asks=ASKS).simulate().count("type == started") == 1
+
+
+def test_a_private_name_survives_under_its_real_name() -> None:
+    class Voter(pg.Protocol):
+        survives = ("__vote",)
+
+        def start(self, cx: pg.Context) -> None:
+            self.__vote = None
+
+    with pytest.raises(pg.PeerglassError, match=r"renames.*`_Voter__vote`"):
+        pg.Scenario(Voter, peers=1)
+
+
+@pytest.mark.parametrize("end", ["", "return False", "assert world", "helper()", "return world.ok"])
+def test_an_invariant_that_cannot_fail_gets_a_warning(
+    end: str, recwarn: pytest.WarningsRecorder
+) -> None:
+    exec(f"def holds(world):\n if world.peers: return True\n {end}", names := {})
+    pg.Scenario(pg.Protocol, peers=1, invariants=[names["holds"]]).check(0)
+    assert any("True or None" in str(it.message) for it in recwarn) == (not end)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import dis
 import inspect
+import itertools
 import json
 import math
 import operator
@@ -13,6 +15,7 @@ from typing import Any, TypeVar
 from peerglass import units
 from peerglass._native import PeerglassError
 from peerglass._scenario.file_form import in_file_form
+from peerglass._warn import warn
 
 T = TypeVar("T")
 
@@ -44,7 +47,7 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], invariants: Iterable[Any]) 
     for key in ("fifo", "permanent_crashes"):
         if key in keys:
             raise PeerglassError(f'`{key}` is a key of `model`: pass model={{"{key}": True}}')
-    refuse_lazy_invariants(invariants)
+    check_invariants(invariants)
 
 
 def refuse_for_file_sharing(protocol: type, keys: Mapping[str, Any], *, unheard: bool) -> None:
@@ -76,6 +79,13 @@ def refuse_other_asks(asks: Iterable[Any]) -> None:
             raise PeerglassError(f"`asks` holds {ask!r}: write pg.ask(peer, command)")
 
 
+def check_invariants(invariants: Iterable[Any]) -> None:
+    """Refuses the invariants that would never run, and warns of those that would never fail."""
+    for invariant in invariants:
+        refuse_lazy_invariants([invariant])
+        _warn_if_never_false(invariant)
+
+
 def refuse_lazy_invariants(invariants: Iterable[Any]) -> None:
     """Raises if calling one of the invariants would not run its body."""
     lazy = (inspect.isgeneratorfunction, inspect.iscoroutinefunction, inspect.isasyncgenfunction)
@@ -85,6 +95,28 @@ def refuse_lazy_invariants(invariants: Iterable[Any]) -> None:
             raise PeerglassError(
                 f"the invariant `{name}` would never run: remove `async` and `yield`"
             )
+
+
+def _warn_if_never_false(invariant: Any) -> None:
+    """Warns of `if ok: return True` without a `return False`, because `None` counts as holding."""
+    constants = invariant.__code__.co_consts if inspect.isfunction(invariant) else ()
+    if not any(it is True for it in constants):
+        return
+    results = set[str]()
+    for before, it in itertools.pairwise(dis.get_instructions(invariant)):
+        # A call whose result is dropped may assert.
+        if it.opname == "RAISE_VARARGS" or (it.opname == "POP_TOP" and "CALL" in before.opname):
+            return
+        if it.opname == "RETURN_CONST":
+            results.add(it.argrepr)
+        elif it.opname == "RETURN_VALUE":
+            is_constant = before.opname == "LOAD_CONST" and not it.is_jump_target
+            results.add(before.argrepr if is_constant else "")
+    if results == {"True", "None"}:
+        warn(
+            f"the invariant `{invariant.__name__}` returns True or None, and both count as "
+            "holding: add `return False`, or use `assert`"
+        )
 
 
 def warn_of_unused(

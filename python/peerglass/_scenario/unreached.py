@@ -47,7 +47,7 @@ def doubts(protocol: type[Protocol], decisions: list[str]) -> Iterator[str]:
     own = [of for of in protocol.__mro__ if of not in (Protocol, Discovery, object)]
     members = [item for of in own for item in vars(of).items()]
     methods = {name: it for name, it in reversed(members) if isinstance(it, FunctionType)}
-    codes = [code for _, member in members for code in _codes(member)]
+    codes = [code for _, member in members for code in codes_of(member)]
     yield from _suspended(protocol, methods)
     missing: list[str] = []
     for handler in _ALIASES:
@@ -122,7 +122,7 @@ def _unstarted(protocol: type[Kademlia]) -> Iterator[str]:
     # A closure may be a decorator's.
     if not isinstance(protocol.start, FunctionType) or protocol.start.__closure__:
         return
-    names = {name for code in _codes(protocol.start) for name in code.co_names}
+    names = {name for code in codes_of(protocol.start) for name in code.co_names}
     may_delegate = any(callable(getattr(protocol, name, None)) for name in names)
     if not may_delegate and "buckets" not in names:
         yield "`start` does not create the state of its base class: call `super().start(cx)` first"
@@ -156,15 +156,15 @@ def _is_named(name: str, parameter: str) -> bool:
     return name.strip("_").lower() in _PARAMETERS[parameter].split()
 
 
-def _codes(member: Any) -> Iterator[CodeType]:
+def codes_of(member: Any) -> Iterator[CodeType]:
     """Yields the code of a class member, of what it wraps, and of the functions inside."""
     if isinstance(member, CodeType):
         yield member
         for constant in member.co_consts:
-            yield from _codes(constant)
+            yield from codes_of(constant)
     elif isinstance(member, FunctionType | staticmethod | classmethod):
-        yield from _codes(getattr(member, "__code__", None))
-        yield from _codes(getattr(member, "__wrapped__", None))
+        yield from codes_of(getattr(member, "__code__", None))
+        yield from codes_of(getattr(member, "__wrapped__", None))
 
 
 def _defines(code: CodeType, name: str) -> bool:

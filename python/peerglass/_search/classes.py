@@ -28,6 +28,7 @@ _UNLIKE_COPIES = (
     "fresh peers contradict the search's copies ({}): keep all state in `self`, and use `None` or "
     "an enum as a marker"
 )
+_PROPERTY = "a search cannot restore the property `{}`: list the attribute behind it in `survives`"
 LACKS_COPIES = "_peerglass_lacks_copies"
 """The attribute that is true for an exception about a state that cannot be copied."""
 
@@ -46,6 +47,7 @@ def search(
     finally:
         watch.end_search()
         protocol.outcome.warn_of_spared()
+    _distrust_lost_properties(result, protocol)
     result.request, result.assumed = request, _native.assumptions(request) + request.plan_clause
     result.again = _again(result, model)
     # The user has not chosen the default duration, so a cut before it is reported, but is no gap.
@@ -75,8 +77,7 @@ def _complete(request: Request, scenario: Resolved, protocol: Setup, keys: Keys)
     # States that cannot be copied never compare equal, so only `events` would end a model check.
     # The grader gives advice on them.
     can_replay = not is_graded and (name != "check" or request.events is not None)
-    has_slots = probes.have_slots(protocol.classes, can_replay)
-    request.replays = can_replay and (has_slots or request.replays)
+    request.replays = can_replay and request.replays
 
 
 def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Watch) -> Result:
@@ -85,10 +86,11 @@ def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Wat
     gaps, runs, shared = list[str](), 0, probes.shared_state(protocol.classes)
     invariants = [it.invariant for it in watch.watched]
     finished: Result | None = None
+    is_flaky = False  # A nondeterministic handler has caused a violation that did not recur.
     while not (result := _attempt(scenario, request, protocol, gaps)).interrupt:
         result.needed_runs = runs = max(runs, result.needed_runs)
         gaps += probes.outside_inputs(shared, protocol.classes, result.replays, invariants)
-        result.add_gaps(gaps)
+        result.add_gaps(gaps, undecided=is_flaky)
         has_memory = watch.finds_memories(result)
         if has_memory and not is_check:
             request = request.restarted(reset=watch.reset)
@@ -103,6 +105,7 @@ def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Wat
             break
         else:
             finished = result if result.is_nondeterministic and result.all_runs_passed else None
+            is_flaky = result.is_nondeterministic and not result.all_runs_passed
             gaps += [_UNLIKE_COPIES.format(result.difference)] if gaps or is_check else []
             states = max(request.states // _REPLAY_COST, min(request.states, _REPLAY_COST))
             request = request.restarted(replays=True, states=states)
@@ -145,8 +148,21 @@ def _attempt(scenario: Resolved, request: Request, protocol: Setup, gaps: list[s
     return result
 
 
+def _distrust_lost_properties(result: Result, protocol: Setup) -> None:
+    """The engine restores only the `__dict__`, so its crashes lose more than real ones."""
+    members = ((name, getattr(it, name, None)) for it in protocol.classes for name in it.survives)
+    gaps = [_PROPERTY.format(name) for name, member in members if isinstance(member, property)]
+    if gaps and (_has_crash(result.finding) if result.finding else result.injected.get("crash")):
+        result.finding = None
+        result.add_gaps(gaps, undecided=True)
+
+
+def _has_crash(finding: Finding) -> bool:
+    return any(it["what"] == "crash" for it in finding.path)
+
+
 def _remedy(finding: Finding, protocol: Setup) -> str | None:
-    error, has_crashed = finding.raised, any(it["what"] == "crash" for it in finding.path)
+    error, has_crashed = finding.raised, _has_crash(finding)
     if getattr(error, LACKS_COPIES, False) and not probes.stand_ins(protocol.classes):
         return "`hunt` needs no copy of a state, nor does `check` with a bound on `events`"
     if has_crashed and isinstance(error, AttributeError) and OF_HANDLER not in vars(error):

@@ -133,7 +133,8 @@ def _members(text: str, name: str, version: int) -> dict[str, Any]:
     except json.JSONDecodeError as why:
         raise ValueError(f"line {why.lineno} is not JSON ({why.msg})") from why
     if not isinstance(saved, dict) or saved.get("format") != name:
-        raise ValueError(f"its `format` is not {name}")
+        hint = " (`World.recheck` reads those of `World.hunt`)" if name == FORMAT else ""
+        raise ValueError(f"its `format` is not {name}{hint}")
     if (found := saved.get("version")) != version:
         raise ValueError(f"it has version {found!r}, and this package reads {version}")
     return saved

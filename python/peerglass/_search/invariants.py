@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 from peerglass._native import PeerglassError
 from peerglass._search import probes
 from peerglass._search.result import Result
+from peerglass._world.frames import is_users_module
 from peerglass.protocol import World
 
 _MAX_VALUES = 10_000
@@ -357,9 +358,7 @@ def _parts(value: Any) -> list[Any]:
 
 
 def _is_users(code: Any) -> bool:
-    """Returns whether a class or function may be the user's, wherever it is installed."""
-    package = str(code.__module__).partition(".")[0]
-    return package != "peerglass" and package not in sys.stdlib_module_names
+    return is_users_module(code.__module__)
 
 
 def _functions(invariant: Any) -> list[FunctionType]:

@@ -17,14 +17,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
+from weakref import WeakKeyDictionary
 
-from peerglass._native import Context, PeerglassError
+from peerglass._native import Context
+from peerglass._scenario.unreached import codes_of
 from peerglass._search.reach import may_read
 from peerglass._search.system_inputs import watching
 from peerglass.protocol import Protocol
 
 # CPython's flag `Py_TPFLAGS_IMMUTABLETYPE`, which marks built-in classes.
 _IMMUTABLE_TYPE = 1 << 8
+_LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
+"""What searches have changed, by a protocol's first method. A full set changes no further."""
 
 
 class _ReversedSet(set[Any]):
@@ -104,17 +108,6 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
         else:
             pending += getattr(value, "__dict__", {}).values()
     return None
-
-
-def have_slots(protocols: Sequence[type[Protocol]], can_replay: bool) -> bool:
-    """Returns whether peers keep state where a copy does not look, which needs a replay."""
-    slotted = next((of for of in _own_classes(protocols) if vars(of).get("__slots__")), None)
-    if slotted and not can_replay:
-        raise PeerglassError(
-            f"cannot check {slotted.__name__}: the state of a peer is its `__dict__`, so remove "
-            "`__slots__`. Outside the grader, `hunt` takes it, as does `check` with `events`"
-        )
-    return bool(slotted)
 
 
 def shared_state(protocols: Sequence[type[Protocol]]) -> dict[str, str]:
@@ -198,27 +191,24 @@ def outside_inputs(
     again (`replays`), that tests whether they depend on more. A list to which handlers only
     append is a log, unless the `invariants` may read it.
     """
-    variables, owners = _all_variables(protocols), used_by(_own_classes(protocols))
+    variables = _all_variables(protocols)
+    functions = [it for it in used_by(_own_classes(protocols)) if isinstance(it, FunctionType)]
+    now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
+    left.update(now.items() - snapshot.items())
 
     def is_harmless(name: str) -> bool:
         value, own = variables[name], name.rpartition(".")[2]
-        code = [it.__code__ for it in owners if isinstance(it, FunctionType)]
-        is_log = {then for it in code for used, then in _uses(it) if used == own} == {"append"}
+        pairs = itertools.pairwise(word for it in functions for word in names(it.__code__, ("",)))
+        is_log = {then for used, then in pairs if used == own} == {"append"}
         is_log = is_log and type(value) in (list, deque) and not may_read(invariants, own, value)
         return is_log or (replays and _is_time_or_cx(value))
 
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
         "`self`, and draw random numbers from `cx`"
-        for name, value in shared_state(protocols).items()
-        if snapshot.get(name) != value and not is_harmless(name)
+        for name, value in now.items()
+        if left.get(name) == value and not is_harmless(name)
     ]
-
-
-def _uses(code: CodeType) -> Iterator[tuple[Any, Any]]:
-    """Yields the argument of each instruction, with that of the next."""
-    yield from itertools.pairwise(it.argval for it in dis.get_instructions(code))
-    yield from (use for it in code.co_consts if isinstance(it, CodeType) for use in _uses(it))
 
 
 def _all_variables(protocols: Sequence[type[Protocol]]) -> dict[str, Any]:
@@ -278,7 +268,7 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
             variables[name] = cell.cell_contents
         except ValueError:  # not assigned yet
             continue
-    variables[f"{owner.__name__}.__defaults__"] = (owner.__defaults__, owner.__kwdefaults__)
+    variables[f"{owner.__qualname__}.__defaults__"] = (owner.__defaults__, owner.__kwdefaults__)
     return variables
 
 
@@ -293,9 +283,5 @@ def _function_of(member: Any) -> Any:
 @functools.lru_cache(maxsize=1024)
 def names(code: CodeType, operations: tuple[str, ...] = ("_GLOBAL", "_NAME")) -> tuple[str, ...]:
     """Returns what `operations` in `code` name: by default globals and modules, not attributes."""
-    instructions = dis.get_instructions(code)
-    found = [it.argval for it in instructions if it.opname.endswith(operations)]
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            found += names(constant, operations)
-    return tuple(found)
+    instructions = (it for inner in codes_of(code) for it in dis.get_instructions(inner))
+    return tuple(it.argval for it in instructions if it.opname.endswith(operations))

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import gc
 import sys
-from collections.abc import Iterable, Iterator
-from types import CodeType, FunctionType, ModuleType
+from collections.abc import Iterable
+from types import FunctionType, ModuleType
 from typing import Any
 
+from peerglass._scenario.unreached import codes_of
 from peerglass._world.frames import is_users_module
 
 _MAX_VALUES = 50_000
@@ -45,14 +46,9 @@ def _referents(value: Any, words: set[str]) -> list[Any]:
         return [] if is_systems else gc.get_referents(value)
     found = [value.__closure__, value.__defaults__, value.__kwdefaults__, vars(value)]
     if is_users_module(value.__globals__.get("__name__")):
-        words.update(own := [*_words(value.__code__)])
+        words.update(own := [name for it in codes_of(value.__code__) for name in it.co_names])
         found += map(value.__globals__.get, own)
         # These are for the `import` statements inside the function.
         package = value.__globals__.get("__package__") or ""
         found += map(sys.modules.get, [*own, package, package.partition(".")[0]])
     return found
-
-
-def _words(code: CodeType) -> Iterator[str]:
-    yield from code.co_names
-    yield from (word for it in code.co_consts if isinstance(it, CodeType) for word in _words(it))

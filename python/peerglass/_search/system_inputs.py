@@ -207,10 +207,8 @@ def _offsets(instruction: dis.Instruction) -> range:
 
 def _defaults(function: FunctionType) -> list[tuple[str, str]]:
     """Returns each parameter whose default is a clock or an RNG, with its gap."""
-    names = function.__code__.co_varnames[: function.__code__.co_argcount]
-    defaults = dict(zip(reversed(names), reversed(function.__defaults__ or ()), strict=False))
-    defaults |= function.__kwdefaults__ or {}
-    return [(name, gap) for name, value in defaults.items() if (gap := _gap(function, value))]
+    parameters = inspect.signature(function, follow_wrapped=False).parameters.values()
+    return [(it.name, gap) for it in parameters if (gap := _gap(function, it.default))]
 
 
 def _loaded(
