@@ -8,9 +8,9 @@ from pathlib import Path
 from types import ModuleType
 
 import pytest
-from assignments import ECHO, warm
+from assignments import ECHO, graded, warm
 from peerglass import PeerglassError
-from peerglass.assignment import grade, layout, reports, safety
+from peerglass.assignment import _files, grade, layout, reports, safety
 from peerglass.assignment.task import FAILED, PASSED, Outcome, Task, Test
 
 OPEN = """
@@ -106,3 +106,49 @@ def test_a_block_sets_its_own_cap_unless_the_reference_fails_it_too(tmp_path: Pa
 def test_a_cap_is_a_fraction(cap: float) -> None:
     with pytest.raises(PeerglassError, match=r"write `safety\(\)`"):
         safety(cap)
+
+
+@pytest.mark.parametrize(
+    ("body", "cap"),
+    [
+        ("with safety(): ok() or pytest.fail('bad')", 0.5),
+        ("with safety(), subtests.test(): assert ok(), 'bad'", 0.5),
+        ("return ok()", None),
+    ],
+)
+def test_a_test_can_fail_without_raising_an_assertion(
+    body: str, cap: float | None, tmp_path: Path
+) -> None:
+    folder = layout.new(tmp_path / "blank")
+    (folder / "test_open.py").write_text(
+        "import pytest, solution\nfrom peerglass.assignment import safety\n"
+        f"def ok(): return not hasattr(solution, 'BAD')\ndef test_it(subtests):\n    {body}\n"
+    )
+    outcome = graded(warm(folder), tmp_path, "BAD = 1")
+    assert (outcome.status, outcome.cap) == (FAILED, cap)
+
+
+FAILS_ONCE = """
+GHOSTS = ["ghost"]
+class Register(Register):
+    def on_command(self, command, cx):
+        if command == ("read",) and GHOSTS:
+            return cx.done(cx.ask, GHOSTS.pop())
+        super().on_command(command, cx)
+"""
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("ignore:.*incomplete")
+def test_an_undecided_hunt_fails_the_quorum_register(monkeypatch: pytest.MonkeyPatch) -> None:
+    def load(name: str, file: str, more: str = "") -> ModuleType:
+        monkeypatch.setitem(sys.modules, name, module := ModuleType(name))
+        exec((_files.TASKS / "quorum-register" / file).read_text() + more, vars(module))
+        return module
+
+    load("operations", "operations.py")
+    load("solution", "hidden/reference.py")
+    load("hidden", "hidden/test_hidden.py").hunt(1)
+    load("solution", "hidden/reference.py", FAILS_ONCE)
+    with pytest.raises(AssertionError, match=r"(?s)no violation found.*ghost"):
+        load("hidden", "hidden/test_hidden.py").hunt(1)

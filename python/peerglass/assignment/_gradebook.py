@@ -94,6 +94,8 @@ class Gradebook:
             return []
         if not match.students:
             return ["Not imported: this matches no single student or group.", match.note]
+        if not reports.worth(outcomes):
+            return ["Not imported: the tests are worth no points.", match.note]
         notes = [match.note]
         grade = roster.scaled(reports.score(outcomes), reports.worth(outcomes))
         for student in match.students:
@@ -148,7 +150,14 @@ def _about_tests(outcomes: list[Outcome]) -> list[str]:
     if len({it.says for it in outcomes}) == 1:
         # All tests fail alike if the file cannot be imported.
         notes += outcomes[0].says.splitlines()[-1:]
+    elif outcomes and all(it.status != PASSED for it in outcomes):
+        notes += [f"Every test fails, first with: {it}" for it in outcomes[0].says.splitlines()[:1]]
     return [*notes, reports._cap_note(outcomes)]
+
+
+def is_gradebook(content: bytes) -> bool:
+    """Returns whether a file has the header of `to_csv`, even after a spreadsheet has saved it."""
+    return b"max_score" in content.partition(b"\n")[0].replace(b"\0", b"")
 
 
 def to_csv(rows: Sequence[Row]) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import sys
 from collections.abc import Callable
 from types import TracebackType
 from typing import ParamSpec, TypeVar
@@ -15,6 +16,19 @@ T = TypeVar("T")
 
 caps: set[float] = Findings()
 """The caps of the violations in this process. The engine passes on only an invariant's message."""
+_entered: list[float] = []
+"""The caps of the blocks that are running."""
+
+
+def note_subtest(why: object) -> None:
+    """Applies the caps of the running blocks to a failure that pytest has caught inside them."""
+    if _is_violation(why):
+        caps.update(_entered)
+
+
+def _is_violation(why: object) -> bool:
+    pytest = sys.modules.get("pytest")
+    return isinstance(why, (AssertionError, pytest.fail.Exception) if pytest else AssertionError)
 
 
 class safety:
@@ -40,10 +54,11 @@ class safety:
         self._cap = cap
 
     def __enter__(self) -> None:
-        pass
+        _entered.append(self._cap)
 
     def __exit__(self, kind: type | None, why: object, traceback: TracebackType | None) -> None:
-        if isinstance(why, AssertionError):
+        _entered.remove(self._cap)
+        if _is_violation(why):
             caps.add(self._cap)
 
     def __call__(self, check: Callable[P, T]) -> Callable[P, T]:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import functools
+import inspect
 import io
 import os
 import sys
@@ -14,7 +16,7 @@ from unittest import mock
 
 import pytest
 
-from peerglass.assignment import _failure, _files
+from peerglass.assignment import _failure, _files, _safety
 from peerglass.assignment._causes import Failure
 from peerglass.assignment.marks import marks_of
 
@@ -90,6 +92,19 @@ class Session:
         self.tests = [(nodeid, marks.points, marks.lesson) for nodeid, marks in marked]
         items[:] = [item for item in items if self._nodeid in (None, item.nodeid)]
 
+    def pytest_runtest_call(self, item: pytest.Item) -> None:
+        """Fails a test that returns `False`, of which pytest only warns."""
+        if type(item) is not pytest.Function or inspect.iscoroutinefunction(test := item.obj):
+            return
+
+        @functools.wraps(test)
+        def checked(*arguments: Any, **fixtures: Any) -> object:
+            if (result := test(*arguments, **fixtures)) is False:
+                self.fail("the test returned False")
+            return result
+
+        item.obj = checked
+
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.skipped:
             self.fail(f"pytest skipped {report.nodeid}")
@@ -103,6 +118,7 @@ class Session:
     def pytest_exception_interact(self, call: pytest.CallInfo[Any]) -> None:
         if call.excinfo:
             why = call.excinfo.value
+            _safety.note_subtest(why)
             is_wrapped = isinstance(why, pytest.Collector.CollectError)
             cause = (why.__cause__ if is_wrapped else None) or why
             self.failures.append(_failure.of_test(cause, self._namespace, self._folder))

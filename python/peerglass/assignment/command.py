@@ -261,6 +261,11 @@ def _outputs(args: argparse.Namespace, task: Task, roster: _roster.Roster | None
     for path in filter(Path.exists, outputs):
         if any(it and it.exists() and path.samefile(it) for it in (args.folder, args.roster)):
             raise PeerglassError(f"the results would overwrite {path}: choose another name with -o")
+    content = out.read_bytes() if out.is_file() and not args.out else b""
+    if content and not _gradebook.is_gradebook(content):
+        raise PeerglassError(
+            f"the results would overwrite {out}, which is no gradebook: choose a name with -o"
+        )
     return outputs
 
 
