@@ -173,8 +173,3 @@ class Setup(NamedTuple):
     def classes(self) -> list[type[Protocol]]:
         """The classes that peers run, each once."""
         return [*dict.fromkeys(made for made, _ in (self.main, *self.others.values()))]
-
-    @property
-    def laws(self) -> list[Invariant]:
-        """The name by which earlier builds of the extension read `invariants`."""
-        return self.invariants
