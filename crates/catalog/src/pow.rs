@@ -57,7 +57,7 @@ pub(crate) struct Config {
     /// The blocks that the merchant awaits before it delivers, counting the one with the payment.
     confirmations: u64,
     #[serde(skip)]
-    peers: u32,
+    miners: Vec<Peer>,
 }
 
 /// One miner.
@@ -336,15 +336,15 @@ impl Config {
     /// Returns the fraction of all hash power that `miner` has.
     fn power(&self, miner: Peer) -> f64 {
         match (self.alpha, miner) {
-            (None, _) => 1.0 / f64::from(self.peers),
+            (None, _) => 1.0 / self.miners.len() as f64,
             (Some(alpha), ATTACKER) => alpha.0,
-            (Some(alpha), _) => (1.0 - alpha.0) / f64::from(self.peers - 1),
+            (Some(alpha), _) => (1.0 - alpha.0) / (self.miners.len() - 1) as f64,
         }
     }
 }
 
 fn broadcast(packet: &Packet, cx: &mut Cx<'_, Miner>) {
-    for peer in (0..cx.config().peers).map(Peer) {
+    for &peer in &cx.config().miners {
         if peer != cx.me() {
             cx.send(peer, packet.clone());
         }

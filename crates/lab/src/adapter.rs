@@ -105,6 +105,11 @@ pub trait Adapter: Sized + Send + Sync + 'static {
     /// Returns the configuration that all peers share.
     fn config(&self, scenario: &Scenario) -> ConfigOf<Self>;
 
+    /// Returns the peers in `config` whose order the seed decides.
+    fn broadcast_order(_config: &mut ConfigOf<Self>) -> &mut [Peer] {
+        &mut []
+    }
+
     /// Returns the functions that snapshot a run, or `None` if its state cannot be cloned.
     fn checkpoints() -> Option<Checkpoints<Self::Protocol, Self::Host>> {
         None

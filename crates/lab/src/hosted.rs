@@ -213,6 +213,10 @@ impl<S: Sharing> Adapter for Hosted<S> {
         self.subject.config(scenario)
     }
 
+    fn broadcast_order(config: &mut Config<S>) -> &mut [Peer] {
+        S::broadcast_order(config)
+    }
+
     fn sends_bulk(&self) -> bool {
         true
     }

@@ -19,7 +19,7 @@ use crate::fault_scheduler::FaultScheduler;
 use crate::files::Files;
 use crate::interface::{InjectError, PlanError, Requested};
 use crate::network;
-use crate::planner::{Commands, Planner, Schedule};
+use crate::planner::{Commands, Planner, RngStream, Schedule, rng_for};
 use crate::scenario::Scenario;
 use crate::summary::Traffic;
 use crate::threads::{Slice, Threads};
@@ -64,9 +64,13 @@ impl<R: Recorder, S: Adapter> Run<R, S> {
         let may_share = S::SHARES_FILES && scenario.origin.is_stepped;
         let network = network::of(&scenario, may_share || adapter.sends_bulk())?;
         let (plan, operations) = plan_run(&*adapter, &scenario, seed)?;
+        let mut config = adapter.config(&scenario);
+        if !scenario.origin.breaks_ties_by_number {
+            rng_for(seed, RngStream::Broadcasts, 0).shuffle(S::broadcast_order(&mut config));
+        }
         let mut simulation = Simulation::start(Start {
             seed,
-            config: adapter.config(&scenario),
+            config,
             network,
             frames: adapter.frames(),
             recorder,

@@ -113,6 +113,13 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     /// Returns the parameters that all peers share.
     fn config(&self, scenario: &Scenario) -> Config<Self>;
 
+    /// Returns the list in `config` over which a broadcast iterates, if there is one. A simulation
+    /// shuffles it by its seed, because a limited uplink serves the first recipient first. The
+    /// model checker, which tries every order of arrival, leaves it unchanged.
+    fn broadcast_order(_config: &mut Config<Self>) -> &mut [Peer] {
+        &mut []
+    }
+
     /// Returns the wire format of the messages: the frames of the protocol's codec.
     fn frames(&self) -> Frames<Message<Self>>;
 

@@ -100,6 +100,10 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
         self.0.config(scenario)
     }
 
+    fn broadcast_order(config: &mut Config<S>) -> &mut [Peer] {
+        S::broadcast_order(config)
+    }
+
     fn sends_bulk(&self) -> bool {
         S::SENDS_BULK
     }

@@ -245,7 +245,10 @@ impl Node {
     /// Stores a descriptor and, if it is new and valid, forwards it to the attached clients.
     fn learn(&mut self, descriptor: &Descriptor, cx: &mut Context<'_>) {
         if self.topology.insert(descriptor, cx.now(), cx.config()) {
-            for client in self.clients() {
+            // A limited uplink sends the copies in turn, which must not favour low numbers.
+            let mut clients = Vec::from_iter(self.clients());
+            clients.sort_by_cached_key(|client| cx.acquaintances().key_high(*client));
+            for client in clients {
                 cx.send(client, descriptor.into());
             }
         }

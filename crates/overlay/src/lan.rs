@@ -264,7 +264,10 @@ impl Lan {
     /// Emulates a multicast by sending to every other peer on the LAN.
     fn multicast(&self, message: &Message, cx: &mut Cx<'_, Self>) {
         let me = cx.me();
-        for peer in self.segment(cx).map(Peer).filter(|peer| *peer != me) {
+        let mut others = Vec::from_iter(self.segment(cx).map(Peer).filter(|peer| *peer != me));
+        // A limited uplink sends the copies in turn. Unlike numbers, keys vary with the seed.
+        others.sort_by_cached_key(|peer| cx.acquaintances().key_high(*peer));
+        for peer in others {
             cx.send(peer, message.clone());
         }
     }

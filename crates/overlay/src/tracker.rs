@@ -167,9 +167,7 @@ impl Protocol for Tracker {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        let Config {
-            tracker, holders, ..
-        } = *cx.config();
+        let tracker = cx.config().tracker;
         match message {
             Message::Announce { thing } if cx.me() == tracker => {
                 let is_stored = self.add_provider(thing, from, cx);
@@ -178,7 +176,7 @@ impl Protocol for Tracker {
                 }
             }
             Message::Ask { find, thing } if cx.me() == tracker => {
-                let mut holders = self.providers(thing, holders);
+                let mut holders = self.providers(thing, cx);
                 holders.retain(|provider| *provider != from);
                 cx.send(from, Message::Answer { find, holders });
             }
@@ -240,7 +238,7 @@ impl Protocol for Tracker {
                 let known = if self.provided.has(thing) {
                     vec![cx.me()]
                 } else {
-                    self.providers(thing, cx.config().holders)
+                    self.providers(thing, cx)
                 };
                 if known.is_empty() {
                     self.query(find, cx);
@@ -332,12 +330,19 @@ impl Tracker {
         has_room
     }
 
-    /// Returns up to `limit` providers of an item, most recently announced first.
-    fn providers(&self, thing: Key, limit: u32) -> Vec<Peer> {
+    /// Returns up to `holders` providers of an item, most recently announced first.
+    fn providers(&self, thing: Key, cx: &Cx<'_, Self>) -> Vec<Peer> {
+        let limit = cx.config().holders.min(MAX_PROVIDERS) as usize;
         let known = self.index.get(&thing).into_iter().flatten();
         let mut known: Vec<(Time, Peer)> = known.map(|(peer, at)| (*at, *peer)).collect();
         known.sort_unstable_by(|a, b| b.cmp(a));
-        known.truncate(limit.min(MAX_PROVIDERS) as usize);
+        // Keys, which vary with the seed, decide which simultaneous announcements are left out.
+        if let Some(&(cutoff, _)) = known.get(limit) {
+            let start = known.partition_point(|(at, _)| *at > cutoff);
+            let end = known.partition_point(|(at, _)| *at >= cutoff);
+            known[start..end].sort_by_cached_key(|(_, peer)| cx.acquaintances().key_high(*peer));
+        }
+        known.truncate(limit);
         known.into_iter().map(|(_, peer)| peer).collect()
     }
 

@@ -249,8 +249,10 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
 
     fn handle_stream_events(&mut self) {
         let events = self.shard.bulk.as_mut().map(|it| it.streams.take_events());
+        let mut events = events.unwrap_or_default();
+        (self.world.ties).order_connections(self.shard.now, &mut events);
         let mut redials = Vec::new();
-        for ((from, to), event) in events.unwrap_or_default() {
+        for ((from, to), event) in events {
             // The receiver's acknowledgements keep its NAT mapping alive.
             if matches!(event, StreamEvent::Progress(..) | StreamEvent::Left(..)) {
                 self.map_outbound(to, from);

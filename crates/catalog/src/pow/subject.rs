@@ -38,7 +38,7 @@ impl Default for Config {
             alpha: None,
             gamma: Share(0.0),
             confirmations: FINAL,
-            peers: 0,
+            miners: Vec::new(),
         }
     }
 }
@@ -60,8 +60,12 @@ impl Subject for Config {
     }
 
     fn config(&self, scenario: &Scenario) -> Self {
-        let peers = scenario.peers;
-        Self { peers, ..*self }
+        let miners = (0..scenario.peers).map(Peer).collect();
+        Self { miners, ..*self }
+    }
+
+    fn broadcast_order(config: &mut Self) -> &mut [Peer] {
+        &mut config.miners
     }
 
     fn checkpoints() -> Option<Checkpoints<Miner>> {

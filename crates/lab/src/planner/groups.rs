@@ -27,6 +27,8 @@ pub(crate) enum RngStream {
     Bootstrap,
     Arrivals,
     Seeding,
+    Broadcasts,
+    Contacts,
 }
 
 /// A salt that separates the planner's RNG streams from those of the run.

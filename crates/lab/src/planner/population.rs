@@ -67,7 +67,13 @@ impl Planner<'_> {
                 true => &preferred[..],
                 false => &order[..i],
             };
-            self.joins[peer.index()].contacts = contacts(&self.scenario.join, known, rng);
+            let mut contacts = contacts(&self.scenario.join, known, rng);
+            // Some protocols use only the first contact. If peers join in the order of their
+            // numbers, that is the oldest one. Otherwise the lowest number means nothing.
+            if is_selective && !self.scenario.origin.breaks_ties_by_number {
+                rng_for(self.seed, RngStream::Contacts, peer.index()).shuffle(&mut contacts);
+            }
+            self.joins[peer.index()].contacts = contacts;
             let stays = leaving.iter().all(|(.., group)| !group.contains(*peer));
             if bootstrap.map_or(stays, |it| it.contains(*peer)) {
                 preferred.push(*peer);

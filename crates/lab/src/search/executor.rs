@@ -89,7 +89,10 @@ fn requests_of<S: Subject>(
     plan: &mut Schedule<Command<S>>,
 ) -> Vec<VecDeque<(Option<usize>, Command<S>)>> {
     let joins = plan.joins.iter().map(|join| {
-        let command = adapter.join(join.contacts.clone());
+        // Saved counterexamples depend on this order.
+        let mut contacts = join.contacts.clone();
+        contacts.sort_unstable();
+        let command = adapter.join(contacts);
         command.map(|command| (None, command)).into_iter().collect()
     });
     let mut requests: Vec<VecDeque<_>> = joins.collect();

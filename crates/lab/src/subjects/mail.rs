@@ -106,6 +106,10 @@ impl Subject for People {
         }
     }
 
+    fn broadcast_order(config: &mut Config) -> &mut [Peer] {
+        &mut config.lan
+    }
+
     fn checkpoints() -> Option<Checkpoints<Mail>> {
         Some(Checkpoints::by_cloning().with_bytes_per_event(1_500))
     }

@@ -90,6 +90,10 @@ impl Subject for Servers {
         server::Config { raft, snapshot }
     }
 
+    fn broadcast_order(config: &mut server::Config) -> &mut [Peer] {
+        &mut config.raft.servers
+    }
+
     fn checkpoints() -> Option<Checkpoints<Server>> {
         Some(Checkpoints::by_cloning())
     }

@@ -32,13 +32,14 @@ impl View {
         self.0.iter().map(|entry| entry.peer)
     }
 
-    /// Ages all entries by one period, then removes the oldest and returns its peer.
+    /// Ages all entries by one period, then removes the oldest and returns its peer. Among equals
+    /// the position decides, which random samples have determined.
     pub(super) fn age_and_pop_oldest(&mut self) -> Option<Peer> {
         for entry in &mut self.0 {
             entry.age = entry.age.saturating_add(1);
         }
         let ages = self.0.iter().enumerate();
-        let (at, _) = ages.max_by_key(|(_, entry)| (entry.age, entry.peer))?;
+        let (at, _) = ages.max_by_key(|(_, entry)| entry.age)?;
         Some(self.0.swap_remove(at).peer)
     }
 
@@ -130,6 +131,15 @@ mod tests {
             all.remove(&other);
             prop_assert!(all.is_subset(&(&ours.contacts() | &theirs.contacts())));
         }
+    }
+
+    #[test]
+    fn a_number_does_not_decide_between_equally_old_entries() {
+        let oldest = |peers: [u32; 2]| {
+            let entries = peers.map(Peer).map(|peer| Entry { peer, age: 0 });
+            View(entries.into()).age_and_pop_oldest()
+        };
+        assert_ne!(oldest([1, 2]), oldest([2, 1]));
     }
 
     #[test]

@@ -42,6 +42,18 @@ impl Ties {
         }
     }
 
+    /// Orders the simultaneous `events` of streams by a random rank of their connections, so that a
+    /// sender does not refill the stream to the lowest number first. The events of one connection
+    /// keep their order.
+    pub(crate) fn order_connections<T>(self, now: Time, events: &mut [((Peer, Peer), T)]) {
+        if let Self::Sources(key) | Self::All(key) = self {
+            events.sort_by_key(|&((from, to), _)| {
+                let place = Rng::for_step(key, from.min(to), now.as_nanos()).bits();
+                Rng::new(place ^ u64::from(from.max(to).0)).bits()
+            });
+        }
+    }
+
     #[inline]
     pub(crate) fn rank(self, stamp: Stamp) -> Ranked {
         const HIGH: u64 = !0 << 32;
@@ -73,5 +85,24 @@ impl Ranked {
             source: self.source as u32,
             order: self.order,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn either_connection_can_be_first_and_each_keeps_its_order() {
+        let order = |seed| {
+            let events = [(0, 1, 'a'), (0, 2, 'c'), (1, 0, 'b')];
+            let mut events = events.map(|(from, to, name)| ((Peer(from), Peer(to)), name));
+            Ties::seeded(seed, false).order_connections(Time::ZERO, &mut events);
+            String::from_iter(events.map(|(_, name)| name))
+        };
+        let orders = BTreeSet::from_iter((0..32).map(order));
+        assert_eq!(Vec::from_iter(orders), ["abc", "cab"]);
     }
 }
