@@ -2,17 +2,20 @@
 
 import math
 from collections.abc import Callable
+from functools import cache
 from statistics import mean, stdev
 from typing import Any
 
 import peerglass as pg
 import pytest
 from generated import seeds
+from peerglass import _native
 from sizes import long_unless
 
 PUBLIC = [it for it in vars(pg).values() if isinstance(it, type)]
 OVERLAYS = [it for it in PUBLIC if issubclass(it, pg.Kademlia)]
 SWARMS = [it for it in OVERLAYS if issubclass(it, pg.Swarm)]
+REGISTRY = ["files", *_native.protocol_names()]
 
 RUNS, STUDENT_T = 24, 4.69
 """Equal treatments exceed this t about once in 10,000 comparisons."""
@@ -87,3 +90,75 @@ def test_frozen_peers_delay_lookups_as_much_under_any_number(protocol: Any) -> N
         return treated(lab, "freeze", peers, seed).summary["lookups"]["seconds"]["mean"]
 
     assert_equal_means(seconds, range(1, 4), range(4, 7))
+
+
+def requests(kind: str, at: float, count: int = 6, who: range = range(4, 10)) -> dict[str, Any]:
+    return {"kind": kind, "count": count, "from": at, "until": at + 2, "who": who}
+
+
+FILM = {"name": "film", "size": "600 KiB", "publishers": 2, "publish_at": 4, "swarm": True}
+SEARCHES = {"workload": [requests("announce", 4), requests("copy", 6), requests("find", 8)]}
+ACTIVITY: dict[str, Any] = {
+    **dict.fromkeys(["tracker", "flood", "ring", "walk", "lan", "chord"], SEARCHES),
+    **dict.fromkeys(["kademlia", "recursive", "plumtree"], SEARCHES),
+    "cyclon": SEARCHES | {"cyclon": {"period": 2}},
+    "files": {"content": [FILM | {"fetchers": 8, "fetch_at": 6, "order": "rarest-first"}]},
+    "swim": {},
+    "raft": {"workload": [requests("propose", 4)], "duration": 6},
+    "mail": {"workload": [requests("send", 4)]},
+    "mesh": {"workload": [requests("send", 6), requests("broadcast", 8)]},
+    "mix": {"workload": [requests("send", 3)], "mix": {"mixes": 3, "providers": 1}, "duration": 5},
+    "epidemic": {"epidemic": {"mode": "push-pull"}},
+    "can": {"workload": [requests("lookup", 6)]},
+    "pow": {"pow": {"interval": 1}},
+    "choking": {"choking": {"pieces": 10}, "duration": 40},
+}
+"""The keys that keep each protocol of the registry busy. Only p0 to p3 have fixed roles."""
+
+
+def built_in(protocol: Any) -> pg.Scenario:
+    # By default, peers join in the order of their numbers, and age is a real advantage.
+    group: Any = [{"name": "late", "range": "4..10", "arrivals": {"rate": "10 /s", "from": 1}}]
+    lab = pg.Scenario(protocol=protocol, peers=10, duration=12, join={"within": 1}, network=NETWORK)
+    return lab.but(group=group, **ACTIVITY[protocol])
+
+
+@pytest.mark.parametrize("protocol", long_unless(lambda it: it == "pow", REGISTRY))
+def test_a_built_in_protocol_serves_throttled_peers_alike_under_any_number(protocol: str) -> None:
+    @cache
+    def delays(peers: range, seed: int) -> list[float]:
+        throttled = built_in(protocol).but(faults=[pg.throttle(peers, down="1 MB/s", at=3)])
+        received = (row for row in throttled.simulate(seed).messages if row["to"] in peers)
+        return [row["arrived_ns"] - row["t_ns"] for row in received if row["fate"] == "arrived"]
+
+    ranges = range(4, 7), range(7, 10)
+    assert_equal_means(lambda peers, seed: len(delays(peers, seed)), *ranges)
+    assert_equal_means(lambda peers, seed: mean(delays(peers, seed) or [0]), *ranges)
+
+
+@pytest.mark.long
+def test_bootstrap_peers_are_asked_as_often_under_any_number() -> None:
+    lab = pg.Scenario(
+        protocol="swim", peers=20, duration=1, join={"within": 1, "bootstrap": range(4)}
+    )
+
+    def joins(peers: range, seed: int) -> float:
+        return sum(row["from"] >= 4 and row["to"] in peers for row in lab.simulate(seed).messages)
+
+    assert_equal_means(joins, range(2), range(2, 4))
+
+
+@pytest.mark.long
+def test_a_tracker_names_a_holder_as_often_under_any_number() -> None:
+    # Peers that start together announce again together, and the tracker names only one.
+    workload: Any = [requests("announce", 1, 1), requests("copy", 2, 30)]
+    workload += [requests("find", 7, who=range(1, 4))]
+    lab = pg.Scenario(
+        protocol="tracker", peers=10, duration=10, join={"within": 0}, workload=workload
+    )
+    lab = lab.but(network={"latency": "50 ms"}, tracker={"holders": 1, "refresh": 5})
+
+    def found(peers: range, seed: int) -> float:
+        return lab.but(faults=[pg.crash(peers, at=6)]).simulate(seed).summary["measures"]["found"]
+
+    assert_equal_means(found, range(4, 7), range(7, 10))
