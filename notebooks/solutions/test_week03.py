@@ -32,7 +32,9 @@ def test_the_attempts_at_broadcast(week: ModuleType) -> None:
     assert week.miscounted[3] == ["X", "A", "Q"]
     assert week.talk(Causal, week.remark, week.slow)[3] == ["X", "Q", "A"]
     assert week.diverged[1:3] == [["add 10", "double"], ["double", "add 10"]]
-    assert week.talk(Total, week.updates) == [["add 10", "double"]] * 4
+    # The updates are still concurrent, but no longer reach the sequencer together.
+    add, double = week.updates
+    assert week.talk(Total, [add, double._replace(at=0.11)]) == [["add 10", "double"]] * 4
 
 
 def test_the_attempts_at_a_snapshot(week: ModuleType) -> None:

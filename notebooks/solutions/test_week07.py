@@ -14,6 +14,11 @@ def reads(run: pg.Run) -> list[object]:
     return [it.result if it.end else "waits" for it in run.history if it.call[0] == "get"]
 
 
+def p2_later(asks: list[pg.Ask]) -> list[pg.Ask]:
+    """Delays the requests of p2, whose puts would otherwise tie with those of p1 at the leader."""
+    return [it._replace(at=it.at + 0.001) if it.peer == 2 else it for it in asks]
+
+
 def test_only_a_new_value_before_an_old_one_is_not_linearizable(week: ModuleType) -> None:
     weaker = {results: it for results, it in week.outcomes.items() if it != "linearizable"}
     assert weaker == {(1, None): "sequential"}
@@ -21,7 +26,7 @@ def test_only_a_new_value_before_an_old_one_is_not_linearizable(week: ModuleType
 
 def test_each_store_repairs_the_anomaly_of_the_one_before(week: ModuleType) -> None:
     assert reads(week.diverged) == [2, 1]
-    assert reads(week.observe(week.Eventual, week.conflict)) == [2, 2]
+    assert reads(week.observe(week.Eventual, p2_later(week.conflict))) == [2, 2]
     assert reads(week.missed) == [None] and week.strongest(week.missed) == "none of the three"
     assert reads(week.observe(ReadYourWrites, week.reload)) == [1]
     assert reads(week.both) == [None, None] and week.strongest(week.both) == "read-your-writes"
@@ -67,7 +72,7 @@ def test_practice_fast_puts_need_slow_gets(week: ModuleType) -> None:
                 cx.done(ask, self.data.get(key))
 
     assert week.consistency.run_bug("early-return", protocol=FastPuts, fixed=True).verdict == "held"
-    assert reads(week.observe(FastPuts, week.flags(1, 2, 0.01))) == [None, 1]
+    assert reads(week.observe(FastPuts, p2_later(week.flags(1, 2, 0.01)))) == [None, 1]
 
 
 def test_practice_a_client_that_moves_misses_its_write(week: ModuleType) -> None:

@@ -168,6 +168,8 @@ def kademlia(peers: int = 48, k: int = 4) -> pg.Scenario:
         duration="26 s",
         kademlia={"k": k},
         lookup=[{"count": 5, "at": "20 s", "within": "5 s"}],
+        # The lesson's question follows one lookup, whose parallel queries are answered together.
+        seeded_ties=False,
     )
 
 
