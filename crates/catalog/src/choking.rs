@@ -168,7 +168,7 @@ impl Protocol for Client {
         match timer {
             Timer::Round => {
                 self.round += 1;
-                for (peer, neighbour) in &mut self.neighbours {
+                for (peer, neighbour) in shuffled(&mut self.neighbours, cx) {
                     let request = &mut neighbour.request;
                     request.take_if(|(_, round)| *round + REQUEST_ROUNDS < self.round);
                     cx.send(*peer, self.pieces.packet());
@@ -296,7 +296,7 @@ impl Client {
             cx.emit(Event::Complete);
         }
         // Choked neighbours learn of the piece from the next bitfield.
-        for (peer, neighbour) in &self.neighbours {
+        for (peer, neighbour) in shuffled(&self.neighbours, cx) {
             if neighbour.account.slot != Slot::Choked {
                 cx.send(*peer, Packet::Have { piece });
             }
@@ -313,6 +313,14 @@ impl Client {
             cx.wake_in(Duration::from_secs_f64(seconds), Timer::Uploaded);
         }
     }
+}
+
+/// Returns `neighbours` in random order. The first to get a message is the first to answer it, which
+/// must not depend on its number.
+fn shuffled<T>(neighbours: impl IntoIterator<Item = T>, cx: &mut Cx<'_, Client>) -> Vec<T> {
+    let mut neighbours = Vec::from_iter(neighbours);
+    cx.rng().shuffle(&mut neighbours);
+    neighbours
 }
 
 /// A set of pieces, one bit for each.

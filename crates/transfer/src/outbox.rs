@@ -183,13 +183,13 @@ impl Outbox {
             cx.send(peer, message);
         }
         let target = cx.config().message_target;
-        self.open.retain(|peer, batch| {
-            let keep = hold && batch.bytes < target && !batch.urgent;
-            if !keep {
-                cx.send(*peer, core::mem::take(&mut batch.message));
-            }
-            keep
-        });
+        let is_due = |_: &Peer, it: &mut Batch| !hold || it.bytes >= target || it.urgent;
+        let mut due = Vec::from_iter(self.open.extract_if(.., is_due));
+        // The first message leaves the uplink first, which must not favour low peer numbers.
+        cx.rng().shuffle(&mut due);
+        for (peer, batch) in due {
+            cx.send(peer, batch.message);
+        }
         !self.open.is_empty()
     }
 }

@@ -86,7 +86,7 @@ impl Server {
         full: bool,
         wants: &[Want],
         out: &mut Outbox,
-        cx: &Cx<'_, Transfer>,
+        cx: &mut Cx<'_, Transfer>,
     ) {
         let config = cx.config();
         if full {
@@ -102,7 +102,7 @@ impl Server {
                 self.cancel(from, &want.cid);
             } else if self.put(from, want, config) {
                 if want.is_of_member() {
-                    self.offers.join(from, cx.now());
+                    self.offers.join(from, cx.now(), cx.rng());
                 }
             } else if want.send_dont_have {
                 // A member must not conclude that the block is missing.
@@ -301,12 +301,15 @@ impl Server {
     /// Sends queued blocks, up to the limit on outstanding bytes.
     pub(crate) fn send(
         &mut self,
-        now: Time,
-        config: &Config,
         ledger: &mut Ledger,
         out: &mut Outbox,
+        cx: &mut Cx<'_, Transfer>,
     ) {
-        for peer in core::mem::take(&mut self.sendable) {
+        let now = cx.now();
+        let config = cx.config();
+        let mut peers = Vec::from_iter(core::mem::take(&mut self.sendable));
+        cx.rng().shuffle(&mut peers);
+        for peer in peers {
             if self.offers.is_contended() {
                 self.defer_queued(peer, config, out);
             }

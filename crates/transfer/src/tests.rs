@@ -10,6 +10,7 @@ mod networks;
 mod serving;
 mod small;
 mod swarm;
+mod ties;
 
 use std::collections::BTreeMap;
 

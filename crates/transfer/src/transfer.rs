@@ -234,8 +234,7 @@ impl Transfer {
 
     /// Ends a handler: sends queued blocks, starts lookups, makes offers and flushes the outbox.
     fn finish(&mut self, cx: &mut Cx<'_, Self>) {
-        self.server
-            .send(cx.now(), cx.config(), &mut self.ledger, &mut self.outbox);
+        self.server.send(&mut self.ledger, &mut self.outbox, cx);
         self.server.look_up(&mut self.lookups, cx);
         // Our uplink is unmeasured, and may be as slow as another swarm peer's first upload (its
         // trial).

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use peerglass_core::{Cx, Peer};
 
-use super::{Client, Packet};
+use super::{Client, Packet, shuffled};
 use crate::{explain, narrate};
 
 /// Length of a choking round.
@@ -79,7 +79,7 @@ impl Client {
     pub(super) fn rechoke(&mut self, cx: &mut Cx<'_, Self>) {
         let (regular, optimistic) = self.choose(cx);
         let is_seed = self.pieces.len() == cx.config().pieces;
-        for (peer, neighbour) in &mut self.neighbours {
+        for (peer, neighbour) in shuffled(&mut self.neighbours, cx) {
             let slot = match *peer {
                 peer if regular.contains(&peer) => Slot::Regular,
                 peer if optimistic == Some(peer) => Slot::Optimistic,
@@ -113,8 +113,7 @@ impl Client {
         let account = |peer: &Peer| &self.neighbours[peer].account;
         let is_interested = |peer: &Peer| self.neighbours[peer].pieces.lacks_some_of(&self.pieces);
         let peers = self.neighbours.keys().copied();
-        let mut interested: Vec<Peer> = peers.filter(is_interested).collect();
-        cx.rng().shuffle(&mut interested);
+        let mut interested = shuffled(peers.filter(is_interested), cx);
 
         let is_seed = self.pieces.len() == cx.config().pieces;
         let mut regular = interested.clone();

@@ -28,7 +28,9 @@ impl Client {
                 (0..link.requests().len()).take_while(|it| is_endgame || *it < MAX_REVIEWED);
             requests.extend(indices.filter_map(|it| self.outstanding(*from, link, it, stats)));
         }
-        requests.sort_by_key(|(_, outstanding)| Reverse(outstanding.left));
+        // Keys are random, whereas the order of `links` would favour the same peers in every run.
+        let known = env.cx.acquaintances();
+        requests.sort_by_key(|(_, it)| (Reverse(it.left), known.key_high(it.source)));
         for (cid, outstanding) in requests {
             let Some(want) = self.wants.get(&cid) else {
                 continue;

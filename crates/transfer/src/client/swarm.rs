@@ -175,8 +175,8 @@ impl Client {
                 .map_or(MAX_MEMBERS, |size| (size / BYTES_PER_MEMBER) as usize);
             // Seeders get every want, and the other members rotate. This uses 64 bits, because
             // `Want::order` can exceed `usize` in a browser.
-            let rotation =
-                want.order.wrapping_add(env.cx.me().index() as u64) % sources.len() as u64;
+            let offset = env.cx.acquaintances().key_high(env.cx.me());
+            let rotation = want.order.wrapping_add(offset) % sources.len() as u64;
             sources.rotate_left(rotation as usize);
             sources.sort_by_key(|source| source.is_fetching());
             sources.truncate(limit.clamp(MIN_MEMBERS, MAX_MEMBERS));

@@ -119,6 +119,7 @@ impl Server {
                 member.has_offers(),
                 member.upload_time.is_none() && offers_waited < members && *has_rare,
                 Reverse(offers_waited * self.wantlist_len(*peer) as u64),
+                member.tie_breaker,
             )
         };
         let candidates = self.offers.candidates(now, config.wantlist);

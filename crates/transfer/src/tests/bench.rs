@@ -12,6 +12,7 @@ pub(super) struct Bench {
     pub(super) transfer: Transfer,
     pub(super) config: Config,
     pub(super) now: Time,
+    pub(super) rng: Rng,
     /// The effects of the last input.
     pub(super) effects: Vec<Effect<Transfer>>,
 }
@@ -22,6 +23,7 @@ impl Bench {
             transfer: Transfer::default(),
             config: Config::default(),
             now: Time::from_secs(5),
+            rng: Rng::new(1),
             effects: Vec::new(),
         }
     }
@@ -32,9 +34,9 @@ impl Bench {
     ) -> R {
         self.effects.clear();
         let known = PeerKeys::derived(1);
-        let mut rng = Rng::new(1);
+        let rng = &mut self.rng;
         let effects = &mut self.effects;
-        let mut cx = Cx::new(self.now, Peer(0), &self.config, known, &mut rng, effects);
+        let mut cx = Cx::new(self.now, Peer(0), &self.config, known, rng, effects);
         f(&mut self.transfer, &mut cx)
     }
 
@@ -105,10 +107,11 @@ impl Bench {
         }))
     }
 
-    /// Returns the wants sent: `B` for want-block, `H` for want-have, `C` for cancel.
+    /// Returns the wants sent, by recipient: `B` for want-block, `H` for want-have, `C` for cancel.
     pub(super) fn wants(&self) -> Vec<(Peer, char, Cid)> {
-        let wants = sent(&self.effects, |it| &it.wants);
-        Vec::from_iter(wants.map(|(to, want)| match want.kind {
+        let mut wants = Vec::from_iter(sent(&self.effects, |it| &it.wants));
+        wants.sort_by_key(|(to, _)| *to);
+        Vec::from_iter(wants.into_iter().map(|(to, want)| match want.kind {
             _ if want.cancel => (to, 'C', want.cid),
             WantKind::Block => (to, 'B', want.cid),
             WantKind::Have => (to, 'H', want.cid),

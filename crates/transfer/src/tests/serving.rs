@@ -75,7 +75,9 @@ fn a_missing_block_gets_a_dont_have_on_request_and_is_served_on_arrival() {
     bench.found(leaf(1), None);
     assert_eq!(bench.presences(), [(B, leaf(1), false)]);
     bench.found(leaf(1), Some(5000));
-    assert_eq!(bench.blocks(), [(A, leaf(1)), (B, leaf(1))]);
+    let mut blocks = bench.blocks();
+    blocks.sort();
+    assert_eq!(blocks, [(A, leaf(1)), (B, leaf(1))]);
 }
 
 #[test]
