@@ -315,8 +315,8 @@ impl Client {
     }
 }
 
-/// Returns `neighbours` in random order. The first to get a message is the first to answer it, which
-/// must not depend on its number.
+/// Returns `neighbours` in random order. The first to get a message is the first to answer it,
+/// which must not depend on its number.
 fn shuffled<T>(neighbours: impl IntoIterator<Item = T>, cx: &mut Cx<'_, Client>) -> Vec<T> {
     let mut neighbours = Vec::from_iter(neighbours);
     cx.rng().shuffle(&mut neighbours);

@@ -37,6 +37,8 @@ struct Outcome {
     /// Bytes of blocks beyond one copy for each receiver, and other Bitswap bytes, as fractions.
     duplicates: f64,
     control: f64,
+    /// CANCEL messages for each MiB that a receiver needs.
+    cancels: f64,
     /// The most peers with which a receiver has exchanged blocks.
     partners: usize,
 }
@@ -123,6 +125,12 @@ impl Swarm {
             seeder_copies: ledger(0).map_or(f64::NAN, |it| it.total().bytes_sent as f64 / bytes),
             duplicates: sent(&["BLOCK"]) - 1.0,
             control: sent(&["WANT_BLOCK", "WANT_HAVE", "HAVE", "DONT_HAVE", "CANCEL"]),
+            cancels: summary
+                .messages
+                .get("CANCEL")
+                .map_or(0.0, |it| it.sent as f64)
+                / self.mib
+                / receivers,
             partners: partners.map(|it| it.accounts().count()).max().unwrap_or(0),
         }
     }
@@ -320,6 +328,18 @@ fn the_costs_of_a_peer_do_not_grow_with_the_swarm() {
     assert_eq!(it.whole, swarm.receivers);
     assert!(it.partners <= 40 && it.control < 0.01, "{it:?}");
     assert!(it.longest < sized(6.0, 2.0), "{it:?}");
+}
+
+#[test]
+fn a_block_costs_far_fewer_cancel_messages_than_its_receiver_has_members() {
+    let swarm = Swarm {
+        round_trip_ms: 50.0,
+        ..Swarm::of(30)
+    };
+    // Each receiver meets about 20 others.
+    let it = swarm.run(1);
+    assert!(it.whole == 30 && it.cancels < 12.0, "{it:?}");
+    assert!(it.longest < 1.65 && it.duplicates < 0.01, "{it:?}");
 }
 
 /// Writes a folder of `files`, of which every third repeats an earlier one.

@@ -380,6 +380,7 @@ impl Client {
                 self.release(number, &cid, env);
             }
         }
+        env.out.release_all();
         let sessions = &self.sessions;
         self.links
             .retain(|peer, _| sessions.values().any(|session| session.knows(*peer)));

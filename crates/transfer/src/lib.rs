@@ -73,9 +73,11 @@
 //! | [`schedule`] | block and source selection, as pure functions |
 //! | `link`, `rate` | per-source estimates: window, timeouts, rate |
 //! | `server`, `wantlist` | the wants of other peers, and offers to a swarm |
+//! | `outbox`, `cancels` | batching of messages |
 //! | [`ledger`] | bytes sent to and received from each peer |
 //! | [`wire`] | the wire format |
 
+mod cancels;
 mod client;
 pub mod config;
 pub mod event;

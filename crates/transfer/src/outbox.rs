@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use peerglass_core::{Cx, Peer};
 use peerglass_store::Cid;
 
+use crate::cancels::{Delay, DelayedCancels};
 use crate::wire::{ENTRY_BYTES, Load, Signal};
 use crate::{Block, Config, Message, Presence, Transfer, Want, WantKind};
 
@@ -28,6 +29,7 @@ pub(crate) struct Outbox {
     ready: Vec<(Peer, Message)>,
     /// The partly filled message for each peer.
     open: BTreeMap<Peer, Batch>,
+    delayed: DelayedCancels,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -89,14 +91,35 @@ impl Outbox {
     /// Queues a cancel whose priority field carries `signal`, such as the acknowledgement of a
     /// block.
     pub(crate) fn cancel_with(&mut self, peer: Peer, cid: Cid, signal: Signal) {
-        let want = Want {
-            cid,
-            priority: signal.cancel_priority(),
-            kind: WantKind::Block,
-            cancel: true,
-            send_dont_have: false,
-        };
-        self.open.entry(peer).or_default().push(want);
+        self.open.entry(peer).or_default().push(cancel(cid, signal));
+    }
+
+    /// Queues a cancel that [can wait](crate::cancels) for another message to `peer`.
+    pub(crate) fn cancel_later(&mut self, peer: Peer, cid: Cid, signal: Signal, delay: Delay) {
+        if self.open.contains_key(&peer) {
+            self.cancel_with(peer, cid, signal);
+        } else if self.delayed.push(peer, cancel(cid, signal), delay) {
+            self.release(peer);
+        }
+    }
+
+    /// Answers an offer of `cid`, if its cancel was delayed.
+    pub(crate) fn decline(&mut self, peer: Peer, cid: &Cid) {
+        if self.delayed.contains(peer, cid) {
+            self.release(peer);
+        }
+    }
+
+    /// Makes the next flush send all delayed cancels.
+    pub(crate) fn release_all(&mut self) {
+        for peer in Vec::from_iter(self.delayed.peers()) {
+            self.release(peer);
+        }
+    }
+
+    /// Makes the next flush send a message to `peer`, which carries its delayed cancels.
+    fn release(&mut self, peer: Peer) {
+        self.open.entry(peer).or_default().urgent = true;
     }
 
     /// Returns whether a want or a cancel for `cid` is in the open message to `peer`.
@@ -173,24 +196,43 @@ impl Outbox {
     /// Discards all messages to `peer`.
     pub(crate) fn forget(&mut self, peer: Peer) {
         self.open.remove(&peer);
+        self.delayed.forget(peer);
         self.ready.retain(|(to, _)| *to != peer);
     }
 
     /// Sends the queued messages. With `hold`, keeps those that may still grow. Returns whether any
     /// were kept.
     pub(crate) fn flush(&mut self, hold: bool, cx: &mut Cx<'_, Transfer>) -> bool {
-        for (peer, message) in self.ready.drain(..) {
+        for (peer, mut message) in self.ready.drain(..) {
+            // A cancel must not follow a newer want, and should not wait for a large block.
+            if !message.wants.is_empty() {
+                self.delayed.attach(peer, &mut message);
+            }
             cx.send(peer, message);
+        }
+        for peer in self.delayed.due(cx) {
+            self.release(peer);
         }
         let target = cx.config().message_target;
         let is_due = |_: &Peer, it: &mut Batch| !hold || it.bytes >= target || it.urgent;
         let mut due = Vec::from_iter(self.open.extract_if(.., is_due));
         // The first message leaves the uplink first, which must not favour low peer numbers.
         cx.rng().shuffle(&mut due);
-        for (peer, batch) in due {
+        for (peer, mut batch) in due {
+            self.delayed.attach(peer, &mut batch.message);
             cx.send(peer, batch.message);
         }
         !self.open.is_empty()
+    }
+}
+
+fn cancel(cid: Cid, signal: Signal) -> Want {
+    Want {
+        cid,
+        priority: signal.cancel_priority(),
+        kind: WantKind::Block,
+        cancel: true,
+        send_dont_have: false,
     }
 }
 

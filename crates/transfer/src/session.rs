@@ -36,7 +36,7 @@ pub(crate) struct Session {
     /// Whether the fetch has returned to skipped blocks.
     pub(crate) has_resumed: bool,
     /// The smoothed transfer time of a leaf, excluding queueing and biased towards fast sources.
-    leaf_time: Option<Duration>,
+    pub(crate) leaf_time: Option<Duration>,
     pub(crate) walk: Walk,
     pub(crate) sources: Vec<Source>,
     /// The number of blocks in flight.

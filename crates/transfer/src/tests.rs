@@ -2,6 +2,7 @@
 //! network.
 
 mod bench;
+mod cancels;
 mod fairness;
 mod fetching;
 mod links;

@@ -4,6 +4,8 @@
 //! Every handler ends in the same way: it does the work that has become possible (`settle`), and
 //! batches the output for each peer into as few messages as possible (`outbox`).
 
+use core::cell::LazyCell;
+
 use peerglass_core::protocol::PROGRESS_INTERVAL;
 use peerglass_core::{Cx, Operation, Peer, Protocol, Show};
 use peerglass_store::Cid;
@@ -238,10 +240,13 @@ impl Transfer {
         self.server.look_up(&mut self.lookups, cx);
         // Our uplink is unmeasured, and may be as slow as another swarm peer's first upload (its
         // trial).
-        let may_be_slow = self.server.upload_time().is_none()
-            && (self.client.slow_trials(cx.config())).any(Link::has_steady_rate);
+        let is_unmeasured = self.server.upload_time().is_none();
+        let config = cx.config();
+        let may_be_slow = LazyCell::new(|| {
+            is_unmeasured && self.client.slow_trials(config).any(Link::has_steady_rate)
+        });
         // A peer's response to an offer would queue behind the block that we requested from it.
-        let must_wait = |peer| may_be_slow || self.client.awaits_member(peer);
+        let must_wait = |peer| *may_be_slow || self.client.awaits_member(peer);
         let is_seeder = self.client.fetches() == 0;
         let is_short = self.client.has_short_swarm();
         (self.server).offer(is_seeder, is_short, must_wait, &mut self.outbox, cx);

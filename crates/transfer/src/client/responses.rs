@@ -206,7 +206,8 @@ impl Client {
                 link.on_presence(&presence.cid, message.is_busy(), now);
             }
             match (asked, presence.have) {
-                (false, _) => {}
+                (false, true) => env.out.decline(from, &presence.cid),
+                (false, false) => {}
                 (true, have) if message.is_busy() => self.on_busy(from, presence.cid, have, env),
                 (true, true) => self.on_have(from, presence.cid, env),
                 (true, false) => self.on_dont_have(from, presence.cid, env),

@@ -13,6 +13,7 @@ use peerglass_core::Peer;
 use peerglass_store::Cid;
 
 use super::{Client, Env};
+use crate::cancels::Delay;
 use crate::link::{Link, LinkStats};
 use crate::schedule::NextOffer;
 use crate::session::Session;
@@ -28,6 +29,11 @@ const MIN_MEMBERS: usize = 3;
 /// A want costs about 130 bytes for each member, so one member for this many bytes of a block keeps
 /// that cost at 3 %.
 const BYTES_PER_MEMBER: u64 = 4 << 10;
+/// Cancels are batched so that a leaf costs about this many messages in a swarm of any size.
+const CANCELS_PER_LEAF: usize = 8;
+/// The number of leaves at the end of a fetch that are cancelled at once. Members have little else
+/// to offer by then, and declined offers would slow a swarm of 8 leaves by 3 %.
+const LAST_LEAVES: usize = 3;
 /// The maximum number of leaves in a *short* fetch, where two duplicates waste at least 10 %.
 const SHORT_FETCH_LEAVES: u64 = 20;
 
@@ -181,6 +187,7 @@ impl Client {
             sources.sort_by_key(|source| source.is_fetching());
             sources.truncate(limit.clamp(MIN_MEMBERS, MAX_MEMBERS));
         }
+        sources.retain(|source| want.is_new_to(source.peer));
         for peer in Peers::from_iter(sources.into_iter().map(|source| source.peer)) {
             self.request_have(cid, peer, true, env);
         }
@@ -240,15 +247,30 @@ impl Client {
         };
         let mut others = Peers::from_iter(self.members(want).map(|it| it.peer));
         others.retain(|peer| want.asked != Some(*peer) && want.sent_to.contains(peer));
+        let upload_time = env.server.upload_time();
+        let signal = upload_time.map_or(Signal::None, Signal::UploadTime);
+        let delay = self.cancel_delay(want, others.len(), env);
+        for &peer in &others {
+            // An open offer holds up its sender, and a seeder's uplink limits the whole swarm.
+            let can_wait = || !want.haves.contains(&peer) && self.is_fetching_member(peer);
+            match delay.filter(|_| can_wait()) {
+                Some(delay) => env.out.cancel_later(peer, cid, signal, delay),
+                None => env.out.cancel_with(peer, cid, signal),
+            }
+        }
         if let Some(want) = self.wants.get_mut(&cid) {
             for peers in [&mut want.sent_to, &mut want.haves, &mut want.tried] {
                 peers.retain(|peer| !others.contains(peer));
             }
         }
-        let upload_time = env.server.upload_time();
-        let signal = upload_time.map_or(Signal::None, Signal::UploadTime);
-        for peer in others {
-            env.out.cancel_with(peer, cid, signal);
-        }
+    }
+
+    /// Returns how long a leaf's cancels at `members` members may wait for those of later leaves.
+    fn cancel_delay(&self, want: &Want, members: usize, env: &Env<'_, '_>) -> Option<Delay> {
+        let cancels = members.div_ceil(CANCELS_PER_LEAF);
+        let leaf_time = self.sessions_of(want).next()?.leaf_time?;
+        let until = env.cx.now() + leaf_time * cancels as u32;
+        let has_more = self.wants.waiting().nth(LAST_LEAVES - 1).is_some();
+        (cancels > 1 && has_more).then_some(Delay { cancels, until })
     }
 }

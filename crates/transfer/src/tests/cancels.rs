@@ -1,0 +1,112 @@
+//! A receiver in a large swarm batches its cancels.
+
+use core::time::Duration;
+
+use peerglass_core::{Effect, Peer, Protocol};
+
+use super::bench::{A, B, Bench, want};
+use super::{leaf, node};
+use crate::session::operation;
+use crate::wire::{Load, Signal};
+use crate::{Message, Presence, Timer, WantKind};
+
+const MEMBERS: u32 = 24;
+const SEEDER: Peer = Peer(MEMBERS + 1);
+
+/// Returns a receiver of 20 leaves that has got leaf 0, and has just asked `A` for leaf 1.
+fn receiver() -> Bench {
+    let mut bench = Bench::new();
+    let leaves = Vec::from_iter((0..20).map(leaf));
+    let fetch = bench.act(|transfer, cx| transfer.fetch(node(0), &[], cx));
+    bench.transfer.rarest_first(fetch);
+    bench.local(node(0), &leaves);
+    let wanted = |cid: &_| want(*cid, WantKind::Have, Signal::Member.want_priority(1));
+    for peer in (1..=MEMBERS).map(Peer) {
+        bench.list(peer, true, leaves[1..].iter().map(wanted).collect());
+    }
+    bench.act(|transfer, cx| transfer.neighbours(&[SEEDER], cx));
+    bench.missing(&leaves);
+    offer(&mut bench, SEEDER, 0);
+    bench.now += Duration::from_millis(200);
+    bench.block(SEEDER, leaf(0));
+    bench.now += Duration::from_secs(10);
+    bench.act(|transfer, cx| transfer.on_timer(Timer::Flush, cx));
+    offer(&mut bench, A, 1);
+    bench
+}
+
+fn offer(bench: &mut Bench, from: Peer, number: u32) {
+    let cid = leaf(number);
+    let message = Message {
+        presences: vec![Presence { cid, have: true }],
+        pending_bytes: Load::Busy.pending_bytes(),
+        ..Message::default()
+    };
+    bench.act(|transfer, cx| transfer.on_message(from, message, cx));
+}
+
+/// Returns the number of peers at which the last input has cancelled a leaf.
+fn cancels(bench: &Bench, number: u32) -> u32 {
+    let wants = bench.wants().into_iter();
+    wants
+        .filter(|it| (it.1, it.2) == ('C', leaf(number)))
+        .count() as u32
+}
+
+#[test]
+fn a_seeder_gets_each_cancel_at_once_and_a_member_several_in_one_message() {
+    let mut bench = receiver();
+    assert_eq!(bench.wants(), [(A, 'B', leaf(1)), (SEEDER, 'C', leaf(1))]);
+    offer(&mut bench, A, 2);
+    assert_eq!(bench.messages().count(), 2);
+    offer(&mut bench, A, 3);
+    assert_eq!(bench.messages().count() as u32, MEMBERS + 1);
+    assert_eq!(
+        [1, 2, 3].map(|it| cancels(&bench, it)),
+        [MEMBERS - 1, MEMBERS - 1, MEMBERS]
+    );
+}
+
+#[test]
+fn an_offer_of_a_block_that_is_on_its_way_is_declined_at_once() {
+    let mut bench = receiver();
+    offer(&mut bench, B, 1);
+    assert_eq!(bench.wants(), [(B, 'C', leaf(1))]);
+}
+
+#[test]
+fn a_request_carries_the_delayed_cancels() {
+    let mut bench = receiver();
+    offer(&mut bench, B, 2);
+    assert_eq!(bench.wants()[..2], [(B, 'C', leaf(1)), (B, 'B', leaf(2))]);
+}
+
+#[test]
+fn delayed_cancels_leave_at_their_deadline_or_when_the_fetch_ends() {
+    let mut bench = receiver();
+    let delay = bench.effects.iter().find_map(|effect| match effect {
+        Effect::Wake {
+            delay,
+            timer: Timer::Flush,
+        } => Some(*delay),
+        _ => None,
+    });
+    bench.now += delay.unwrap();
+    bench.act(|transfer, cx| transfer.on_timer(Timer::Flush, cx));
+    assert_eq!(cancels(&bench, 1), MEMBERS - 1);
+
+    let mut bench = receiver();
+    bench.act(|transfer, cx| transfer.cancel(operation(1), cx));
+    assert_eq!(cancels(&bench, 1), MEMBERS);
+}
+
+#[test]
+fn a_delayed_cancel_does_not_withdraw_a_newer_want() {
+    let mut bench = receiver();
+    bench.act(|transfer, cx| transfer.on_unreachable(A, cx));
+    assert!(bench.wants().contains(&(B, 'H', leaf(1))));
+    assert_eq!(cancels(&bench, 1), 0);
+    bench.now += Duration::from_secs(10);
+    bench.act(|transfer, cx| transfer.on_timer(Timer::Flush, cx));
+    assert_eq!(bench.wants(), []);
+}
