@@ -201,10 +201,25 @@ def test_every_engine_keeps_the_same_over_a_crash(
         lab.simulate(faults=[pg.crash(1, at=2, back=3)])
     for found in (lab.check(1), lab.hunt(runs=100, kinds=["crash"])):
         assert bool(found.broken) == is_wrong, found
-        if name == "property" and not is_wrong:
-            assert "the property `seen`" in str(found) and not found.decided
-        else:
-            assert found.decided and not found.gaps
+        assert found.decided and not found.gaps
+
+
+def test_an_invariant_that_sorts_in_place_hides_nothing_from_the_next() -> None:
+    class Logs(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.log = [2, 1]
+
+    def sorts(world: pg.World) -> None:
+        for peer in world.peers:
+            getattr(peer.state, "log", []).sort()
+
+    def ordered(world: pg.World) -> None:
+        assert all(getattr(peer.state, "log", []) != [2, 1] for peer in world.peers)
+
+    lab = pg.Scenario(Logs, peers=2, invariants=[sorts, ordered])
+    assert lab.check(0).broken and lab.hunt(runs=10, max_faults=0).broken
+    with pytest.raises(pg.InvariantViolated, match="ordered"):
+        lab.simulate()
 
 
 def test_a_second_search_does_not_pass_on_what_the_first_has_left(

@@ -425,11 +425,34 @@ impl ClassSystem {
         if (invariants.is_empty() && goal.is_none()) || self.lacks_history.get() {
             return Ok(None);
         }
-        self.verdict(py, invariants, goal, views, self.views(py, views)?)
+        self.verdict(py, invariants, goal, views, &|| self.views(py, views))
     }
 
     /// Does the same for `peers`, which are the `views` as invariants get them.
     fn verdict<'py>(
+        &self,
+        py: Python<'py>,
+        invariants: &[Py<PyAny>],
+        goal: Option<&Py<PyAny>>,
+        views: &[View<'_, Self>],
+        peers: &dyn Fn() -> PyResult<Vec<Bound<'py, PyAny>>>,
+    ) -> PyResult<Option<String>> {
+        // Copies are cached until an invariant has mutated one, which may hide a violation from
+        // the next invariant. From then on, each gets its own.
+        if self.shown.borrow().is_some() || self.replays.is_some() {
+            return self.verdict_on(py, invariants, goal, views, peers()?);
+        }
+        for invariant in invariants.chunks(1) {
+            if let Some(says) = self.verdict_on(py, invariant, None, views, peers()?)? {
+                return Ok(Some(says));
+            }
+        }
+        goal.map_or(Ok(None), |_| {
+            self.verdict_on(py, &[], goal, views, peers()?)
+        })
+    }
+
+    fn verdict_on<'py>(
         &self,
         py: Python<'py>,
         invariants: &[Py<PyAny>],

@@ -212,6 +212,14 @@ impl Class {
         &self.peer_class(peer).1
     }
 
+    /// Returns whether an attribute of `peer` that survives is kept outside its `__dict__`.
+    pub(crate) fn saves_a_property(&self, peer: u32) -> bool {
+        let PeerClass(class, survives) = self.peer_class(peer);
+        let setter =
+            |name: &String| Python::attach(|py| class.getattr(py, name)?.getattr(py, "__set__"));
+        survives.iter().any(|name| setter(name).is_ok())
+    }
+
     /// Returns whether any peer has attributes that survive a crash.
     pub(crate) fn saves(&self) -> bool {
         self.peer_classes()

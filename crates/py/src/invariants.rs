@@ -96,7 +96,7 @@ impl Invariant<ClassPeer, Heard<ClassPeer>> for InvariantFunctions {
                 Err(breach(&invariant, says))
             }
             Err(error) => {
-                class.raise(error, || "in a law".to_owned());
+                class.raise(error, || "in an invariant".to_owned());
                 Ok(())
             }
         }
@@ -117,8 +117,7 @@ impl InvariantFunctions {
 
     fn check(&mut self, py: Python<'_>, view: &Simulated<'_>) -> PyResult<Broken> {
         let class = view.config();
-        let world = self.world(py, view, false)?;
-        let broken = judge(&class.invariants, &world, &mut |_| ())?;
+        let broken = self.judge(py, view, &class.invariants, false)?;
         if let Some((invariant, _)) = &broken {
             self.says = statement(py, &class.invariants, invariant);
         }
@@ -126,6 +125,25 @@ impl InvariantFunctions {
             None if !class.at_rest.is_empty() => self.check_progress(py, view),
             broken => Ok(broken),
         }
+    }
+
+    /// Gives each invariant its own copy of the peers, which it may mutate. After every event that
+    /// would multiply the cost of a run, so there they share one.
+    fn judge(
+        &mut self,
+        py: Python<'_>,
+        view: &Simulated<'_>,
+        invariants: &[Py<PyAny>],
+        is_durable_only: bool,
+    ) -> PyResult<Broken> {
+        let is_shared = self.every_event && !view.is_end();
+        for some in invariants.chunks(if is_shared { usize::MAX } else { 1 }) {
+            let world = self.world(py, view, is_durable_only)?;
+            if let Some(broken) = judge(some, &world, &mut |_| ())? {
+                return Ok(Some(broken));
+            }
+        }
+        Ok(None)
     }
 
     /// Evaluates `at_rest`. Only the end of the run has a verdict.
@@ -142,7 +160,7 @@ impl InvariantFunctions {
         let is_evaluated =
             why_not_at_rest.is_none() || (unmet_precondition.is_none() && within.is_some());
         let broken = match is_evaluated {
-            true => judge(&class.at_rest, &self.world(py, view, true)?, &mut |_| ())?,
+            true => self.judge(py, view, &class.at_rest, true)?,
             false => None,
         };
         let since = self.violated_since.unwrap_or(view.now());

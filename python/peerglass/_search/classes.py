@@ -28,7 +28,6 @@ _UNLIKE_COPIES = (
     "fresh peers contradict the search's copies ({}): keep all state in `self`, and use `None` or "
     "an enum as a marker"
 )
-_PROPERTY = "a search cannot restore the property `{}`: list the attribute behind it in `survives`"
 LACKS_COPIES = "_peerglass_lacks_copies"
 """The attribute that is true for an exception about a state that cannot be copied."""
 
@@ -47,7 +46,6 @@ def search(
     finally:
         watch.end_search()
         protocol.outcome.warn_of_spared()
-    _distrust_lost_properties(result, protocol)
     result.request, result.assumed = request, _native.assumptions(request) + request.plan_clause
     result.again = _again(result, model)
     # The user has not chosen the default duration, so a cut before it is reported, but is no gap.
@@ -148,21 +146,8 @@ def _attempt(scenario: Resolved, request: Request, protocol: Setup, gaps: list[s
     return result
 
 
-def _distrust_lost_properties(result: Result, protocol: Setup) -> None:
-    """The engine restores only the `__dict__`, so its crashes lose more than real ones."""
-    members = ((name, getattr(it, name, None)) for it in protocol.classes for name in it.survives)
-    gaps = [_PROPERTY.format(name) for name, member in members if isinstance(member, property)]
-    if gaps and (_has_crash(result.finding) if result.finding else result.injected.get("crash")):
-        result.finding = None
-        result.add_gaps(gaps, undecided=True)
-
-
-def _has_crash(finding: Finding) -> bool:
-    return any(it["what"] == "crash" for it in finding.path)
-
-
 def _remedy(finding: Finding, protocol: Setup) -> str | None:
-    error, has_crashed = finding.raised, _has_crash(finding)
+    error, has_crashed = finding.raised, any(it["what"] == "crash" for it in finding.path)
     if getattr(error, LACKS_COPIES, False) and not probes.stand_ins(protocol.classes):
         return "`hunt` needs no copy of a state, nor does `check` with a bound on `events`"
     if has_crashed and isinstance(error, AttributeError) and OF_HANDLER not in vars(error):

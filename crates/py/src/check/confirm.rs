@@ -187,7 +187,7 @@ impl ClassSystem {
                 if invariants.is_empty() && goal.is_none() {
                     return Ok(None);
                 }
-                match self.verdict(py, invariants, goal, &peers.views(), peers.seen(copies)?) {
+                match self.verdict(py, invariants, goal, &peers.views(), &|| peers.seen(copies)) {
                     Ok(says) => Ok(says.as_deref().map(name_in)),
                     Err(why) if is_interrupt(&why) => Err(why),
                     Err(why) => Ok(Some(type_name(py, &why))),

@@ -295,9 +295,9 @@ impl ClassSystem {
                 let Some(state) = call.state else {
                     return Ok(());
                 };
-                object
-                    .getattr("__dict__")?
-                    .call_method1("update", (state.to_python(py)?,))?;
+                for (name, value) in state.to_python(py)?.cast::<PyDict>()? {
+                    object.setattr(name.str()?, value)?;
+                }
                 object.call_method1("restart", (cx,))
             }
             Input::Event(Event::Message { from, message }) => {
@@ -577,7 +577,7 @@ impl System for ClassSystem {
     }
 
     fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {
-        if self.replays.is_some() {
+        if self.replays.is_some() || self.class.saves_a_property(peer as u32) {
             return Python::attach(|py| {
                 let object = self.object(py, peer, Some(state))?;
                 let names = self.class.survives(peer as u32).iter();
