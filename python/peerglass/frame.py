@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, SupportsIndex, TypedDict
 
 from peerglass import _native, pictures
+from peerglass._records.lazy_replay import LazyReplay, recorded
 
 
 class Frame:
@@ -19,9 +20,14 @@ class Frame:
     Each table is converted when it is first read, because a large one takes seconds.
     """
 
-    def __init__(self, native: _native.Replay, time: float, record: int | None) -> None:
-        self._native, self._cursor = native, (time, record)
-        cursor = json.loads(native.at(time, record, []))
+    def __init__(
+        self, native: _native.Replay | LazyReplay, time: float, record: int | None
+    ) -> None:
+        self._source, self._cursor = native, (time, record)
+        self._logged = native.logged if isinstance(native, LazyReplay) and record is None else None
+        cursor: dict[str, Any] = {"time": time, "record": record}
+        if self._logged is None:
+            cursor = json.loads(recorded(native).at(time, record, []))
         self.time: float = cursor["time"]
         """Seconds since the start of the run."""
         self.record: int | None = cursor["record"]
@@ -78,7 +84,7 @@ class Frame:
         return self._rows("captions")
 
     def _rows(self, table: str) -> list[Any]:
-        return json.loads(self._native.at(*self._cursor, [table]))[table]
+        return json.loads(recorded(self._source).at(*self._cursor, [table]))[table]
 
     def state(self, peer: SupportsIndex) -> dict[str, Any]:
         """Returns a peer's fields by name. A field that has parts is a dict of them."""
@@ -95,14 +101,17 @@ class Frame:
     @cached_property
     def svg(self) -> str:
         """The picture, as SVG."""
-        return self._native.frame_svg(self.time, self.record)
+        logged = self._logged.frame_svg(self.time) if self._logged else None
+        return logged or recorded(self._source).frame_svg(self.time, self.record)
 
     def save(self, file: str | Path) -> Path:
         """Writes the picture to `file` as `.svg` or `.png`, like `Picture.save`."""
         return pictures.Picture(self.svg).save(file)
 
     def __repr__(self) -> str:
-        return f"<Frame at {self.time:g} s: {len(self.messages):,} in flight>"
+        logged = self._logged.in_flight(self.time) if self._logged else None
+        in_flight = len(self.messages) if logged is None else logged
+        return f"<Frame at {self.time:g} s: {in_flight:,} in flight>"
 
     def _repr_html_(self) -> str:
         return pictures.image(self.svg, repr(self)[1:-1])

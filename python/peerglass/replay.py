@@ -14,6 +14,7 @@ from typing import Any, NoReturn, Self, SupportsIndex
 from peerglass import _native, pictures
 from peerglass._drawing import saving
 from peerglass._native import PeerglassError
+from peerglass._records.lazy_replay import LazyReplay, recorded
 from peerglass._records.rows import Rows
 from peerglass.frame import Frame
 from peerglass.show import Show, _numbers
@@ -29,8 +30,10 @@ class Replay:
     A notebook displays the player. An untrusted notebook, which runs no script, displays `still()`.
     """
 
-    def __init__(self, native: _native.Replay, _until: float = 0) -> None:
-        self._native = native
+    def __init__(self, native: _native.Replay | LazyReplay, _until: float = 0) -> None:
+        self._source = native
+        # It has the times of the rows, and needs no records.
+        self._timeline = native.logged if isinstance(native, LazyReplay) else native
         # A run may go on after its last record. Those frames are valid: nothing has changed since.
         self._until = _until
         self._tables: dict[str, Rows] = {}
@@ -51,6 +54,10 @@ class Replay:
         """
         first, last = (None if time is None else seconds(time) for time in (start, end))
         return cls(_native.Replay.open(path, first, last, filter, operation))
+
+    @property
+    def _native(self) -> _native.Replay:
+        return recorded(self._source)
 
     @cached_property
     def _document(self) -> dict[str, Any]:
@@ -74,12 +81,12 @@ class Replay:
     @property
     def start(self) -> float:
         """The start of the window, in seconds."""
-        return self._native.start
+        return self._timeline.start
 
     @property
     def end(self) -> float:
         """The end of the window, in seconds."""
-        return self._native.end
+        return self._timeline.end
 
     @property
     def warnings(self) -> list[str]:
@@ -226,7 +233,7 @@ class Replay:
 
         `record` selects among the events of one instant: the frame is the one after that record.
         """
-        return Frame(self._native, self._moment(time), record)
+        return Frame(self._source, self._moment(time), record)
 
     def still(self) -> Frame:
         """Returns the frame that best summarizes the replay.
@@ -235,10 +242,10 @@ class Replay:
         `presented`, the middle of the transfers of blocks, the last step of the only lookup, the
         last decision during a fault, the last decision, the last message sent, the end.
         """
-        notes, faults = self._rows("notes").dicts(), self._rows("faults").dicts()
-        progress = self._rows("progress").dicts()
+        notes, faults = self._timed("notes"), self._timed("faults")
+        progress = self._timed("progress")
         decisions = [note for note in notes if note["kind"] == "decision"]
-        opening, transfer = self._heading["opening"], self._amid_transfers()
+        opening, transfer = json.loads(self._timeline.json([]))["opening"], self._amid_transfers()
         candidates = (
             [note for note in notes if note["kind"] == "violation"],
             [] if opening is None else [{"start": opening}],
@@ -246,18 +253,24 @@ class Replay:
             progress if len({row["operation"] for row in progress}) == 1 else [],
             [note for note in decisions if any(_covers(fault, note["start"]) for fault in faults)],
             decisions,
-            self._rows("messages").dicts(),
+            self._timed("messages"),
         )
         for rows in candidates:
             if times := [row["start"] for row in rows if self.start <= row["start"] <= self.end]:
                 return self.at(times[-1])
         return self.at(self.end)
 
+    def _timed(self, name: str) -> list[dict[str, Any]]:
+        """Returns the rows of a table, for their times."""
+        if self._timeline is self._source:
+            return self._rows(name).dicts()
+        return Rows(**json.loads(self._timeline.json([name]))["tables"][name]).dicts()
+
     def _amid_transfers(self) -> float | None:
         """Returns the median of the times at which a transfer is half way through the window."""
         middles = sorted(
             (max(link["start"], self.start) + min(link["end"] or self.end, self.end)) / 2
-            for link in self._rows("links").dicts()
+            for link in self._timed("links")
             if link["kind"] == "transfer"
         )
         return middles[len(middles) // 2] if middles else None
@@ -274,9 +287,9 @@ class Replay:
         needs vl-convert-python.
         """
         formats = {
-            ".html": self._native.html,
-            ".vg.json": self._native.vega,
-            ".json": self._native.json,
+            ".html": lambda: self._native.html(),
+            ".vg.json": lambda: self._native.vega(),
+            ".json": lambda: self._native.json(),
             ".svg": lambda: self.still().svg,
             ".png": lambda: saving.png(self.still().svg),
         }

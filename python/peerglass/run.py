@@ -21,6 +21,7 @@ from peerglass._outcome import Call, Outcome
 from peerglass._records import gaps, memory, workload_tables
 from peerglass._records.folder import Folder
 from peerglass._records.gaps import MESSAGES, STEPS
+from peerglass._records.lazy_replay import LazyReplay
 from peerglass._warn import warn
 from peerglass.frame import Frame
 from peerglass.replay import Replay
@@ -286,7 +287,7 @@ class Run:
         duration: float = self._summary.get("seconds", 0)
         until = duration if last is None else min(last, duration)
         try:
-            replay = Replay(self._native.replay(first, last, filter, operation), _until=until)
+            replay = Replay(self._replay(first, last, filter, operation), _until=until)
         except PeerglassError as error:
             if gap := gaps.uncaptured(self._capture, *([STEPS] if operation else [])):
                 raise PeerglassError(f"cannot build the replay: {gap}") from error
@@ -294,6 +295,11 @@ class Run:
         gap = gaps.uncaptured(self._capture, MESSAGES, STEPS)
         warn(gap or (filter and self._gap(filter, len(replay.messages))))
         return replay
+
+    def _replay(
+        self, start: float | None, end: float | None, filter: str | None, operation: str | None
+    ) -> _native.Replay | LazyReplay:
+        return self._native.replay(start, end, filter, operation)
 
     def topology(self, at: str | float | None = None) -> Topology:
         """Returns the overlay graph at a time (`"30 s"`, or seconds), by default at the end.
@@ -328,8 +334,9 @@ class Run:
     def _has_contacts(self) -> bool:
         return self._has("kind == step && type == admit && has other")
 
-    def _walk(self, peer: int, operation: str) -> str:
-        return self._native.walk(peer, operation)
+    def _trace(self, peer: int, operation: str) -> _native.Recorded:
+        """Returns records that include those of an operation, perhaps with other numbers."""
+        return self._native
 
     def _missing_links(self, topology: Topology) -> str | None:
         if topology.edges:
@@ -496,15 +503,19 @@ class Operation:
     @cached_property
     def steps(self) -> list[Row]:
         """The step records with their fields, in order."""
-        wanted = f'peer == {self.peer} && kind == step && operation == "{self._operation}"'
-        # Number 0 is upkeep, which lasts as long as the run.
-        if not self._operation.endswith("#0"):
-            first, last = self._run._native.span(self.peer, self._operation) or (0, 0)
-            wanted += f" && seq in {first}..={last}"
-        found = list(self._run._rows(wanted))
+        found = list(self._run._rows(self._condition(self._run._native)))
         if not found:
             raise PeerglassError(self._absence())
         return found
+
+    def _condition(self, records: _native.Recorded) -> str:
+        """Returns the filter for the steps among `records`."""
+        wanted = f'peer == {self.peer} && kind == step && operation == "{self._operation}"'
+        # Number 0 is upkeep, which lasts as long as the run.
+        if not self._operation.endswith("#0"):
+            first, last = records.span(self.peer, self._operation) or (0, 0)
+            wanted += f" && seq in {first}..={last}"
+        return wanted
 
     def _absence(self) -> str:
         gap = gaps.uncaptured(self._run._capture, STEPS)
@@ -512,12 +523,15 @@ class Operation:
         return f"no step of {self.name} was recorded: {remedy}"
 
     def __str__(self) -> str:
-        walk = self._run._walk(self.peer, self._operation)
+        walk = self._run._trace(self.peer, self._operation).walk(self.peer, self._operation)
         warn(gaps.uncaptured(self._run._capture, MESSAGES) if walk else self._absence())
         return walk
 
     def __repr__(self) -> str:
-        return f"<Operation {self.name}: {len(self.steps)} steps>"
+        records = self._run._trace(self.peer, self._operation)
+        if not (steps := records.count(self._condition(records))):
+            raise PeerglassError(self._absence())
+        return f"<Operation {self.name}: {steps} steps>"
 
     def _repr_html_(self) -> str:
         heading = pictures.escape(repr(self)[1:-1])

@@ -103,6 +103,23 @@ def test_a_topology_and_the_first_walk_compute_no_records(eager: pg.Run) -> None
     assert run._native.memory() == raft._native.memory() == 0
 
 
+def test_pictures_compute_no_records_until_a_row_is_read(
+    eager: pg.Run, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(on_demand, "COUNTED_EVENTS", 0)
+    run = SCENARIO.simulate(7)
+    replay, recorded = run.replay(44, 46), eager.replay(44, 46)
+    frame, expected = replay.at(45), recorded.at(45)
+    assert (frame.time, frame.record) == (expected.time, expected.record)
+    assert frame._repr_html_() == expected._repr_html_()
+    assert replay.save(tmp_path / "still.svg").read_text("utf-8") == recorded.still().svg
+    assert run.operation("p20:kad#1")._repr_html_() == eager.operation("p20:kad#1")._repr_html_()
+    assert run._native.memory() == 0
+    assert frame.notes == expected.notes
+    moment = frame.notes[-1]["start"], frame.notes[-1]["record"] - 1
+    assert replay.at(*moment).svg == recorded.at(*moment).svg
+
+
 def test_walks_record_the_run_once_they_have_cost_as_much_as_repeating_it(eager: pg.Run) -> None:
     run = SCENARIO.simulate(7)
     for name in ("p20:kad#1", "p30:kad#1", "p40:kad#1", "p7:kad#0"):

@@ -20,8 +20,8 @@ from sharing import in_turns, run, summary
 BENCH = Path(__file__).resolve().parent
 LAB = BENCH.parents[1] / "labs/lookup.toml"
 
-BUSY = {"lab.toml": 100, "swarm.toml": 25}
-"""By scenario, a second at which its workload is under way."""
+MOMENTS = {"lab.toml": (100, 10, 39, 65, 129), "swarm.toml": (25, 5, 17, 20.3, 21, 32)}
+"""By scenario, a second at which its workload is under way, and then some of its other phases."""
 
 
 def write_lab() -> None:
@@ -62,14 +62,14 @@ def unrecorded(programs: list[str], peers: int, rounds: int) -> None:
 
 
 def first_view(package: str, file: str) -> dict[str, float]:
-    command = [sys.executable, str(BENCH / "first_view.py"), file, str(BUSY[file])]
+    command = [sys.executable, str(BENCH / "first_view.py"), file, *map(str, MOMENTS[file])]
     return json.loads(subprocess.check_output(command, env=os.environ | {"PYTHONPATH": package}))
 
 
 def on_demand(packages: list[str], rounds: int) -> None:
     write_swarm()
     first_rates: dict[str, float] = {}
-    for file in BUSY:
+    for file in MOMENTS:
         turns = [[first_view(package, file) for package in packages] for _ in range(rounds)]
         print(f"{file}, 1,000 peers")
         for package, runs in zip(packages, zip(*turns, strict=True), strict=True):

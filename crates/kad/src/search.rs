@@ -154,7 +154,7 @@ impl Kad {
             distances(running.key, peer_keys),
         );
         self.table.mark_refreshed(running.key, cx.now());
-        cx.step(running.operation(), |step| {
+        cx.link_step(running.operation(), |step| {
             let step = step
                 .named("begin")
                 .with("job", running.job.name())
@@ -313,7 +313,7 @@ impl Kad {
         };
         self.update_size_estimate(&running);
         let me = cx.me();
-        cx.step(running.operation(), |step| {
+        cx.link_step(running.operation(), |step| {
             let step = step
                 .named("done")
                 .with("job", running.job.name())

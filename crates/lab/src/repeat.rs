@@ -1,7 +1,7 @@
 //! Runs that are repeated to compute their records, instead of storing them.
 //!
 //! ```text
-//!   Scenario ──▶ Repeatable ──first_run──▶ FirstRun ──▶ Findings, TopologyLog, OperationTimes
+//!   Scenario ──▶ Repeatable ──first_run──▶ FirstRun ──▶ Findings and logs
 //!                files are read  │           │ checkpoint
 //!                                │           ▼
 //!                                └──start──▶ Repetition ──advance──▶ records
@@ -21,10 +21,10 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use peerglass_core::{Peer, Protocol, Time};
+use peerglass_core::{Protocol, Time};
 use peerglass_sim::internal::{RecordedSimulationExt, SimulationExt, WatchedSimulationExt};
 use peerglass_sim::{Stats, Watch};
-use peerglass_trace::internal::OperationTimes;
+use peerglass_trace::internal::{FrameLog, OperationTimes, is_key_record};
 use peerglass_trace::journal::Focus;
 use peerglass_trace::{Capture, Off, Record, Recorder, Totals};
 
@@ -40,6 +40,9 @@ use crate::{network, planner};
 pub use crate::topology_log::TopologyLog;
 
 pub use crate::interface::{Engine, Repeater};
+
+/// Up to this many peers, a run is quick to record, and logs no frames.
+const FEW_PEERS: u32 = 64;
 
 /// A scenario and a seed, with everything that their run reads from files.
 pub struct Repeatable {
@@ -76,7 +79,7 @@ impl Repeatable {
     }
 
     /// Sets up the run that computes the metrics. If its protocol allows, it logs its topology in
-    /// up to `limit` bytes, and the times of its operations; it records nothing else.
+    /// up to `limit` bytes, the times of its operations, and its frames in four times as many.
     ///
     /// # Errors
     /// Fails if the scenario cannot be set up.
@@ -87,22 +90,43 @@ impl Repeatable {
         let has_log = prepared.reports_topology()
             && self.capture.with(Capture::Full) == self.capture
             && scenario.watch.is_none();
-        let log = has_log.then(|| Rc::new(RefCell::new(TopologyLog::new(limit))));
+        let log = has_log.then(|| {
+            Rc::new(RefCell::new(Logs {
+                topology: TopologyLog::new(limit),
+                frames: self.frame_log(),
+                frame_bytes: limit.saturating_mul(4),
+            }))
+        });
         let recorder: Box<dyn Recorder> = match &log {
-            Some(log) => Box::new(TopologyRecorder(Rc::clone(log))),
+            Some(log) => Box::new(LogRecorder(Rc::clone(log))),
             None => Box::new(Off),
         };
-        let mut runner = scenario.start_prepared(prepared, self.seed, recorder, None)?;
-        if let Some(controls) = runner.controls().filter(|_| has_log) {
-            controls.focus(Focus::Topology);
-        }
-        Ok(FirstRun {
+        let runner = scenario.start_prepared(prepared, self.seed, recorder, None)?;
+        let mut first = FirstRun {
             runner,
             log,
             bytes_per_event: self.prepared.bytes_per_event(),
             capture: self.capture,
             end: self.end(),
-        })
+        };
+        first.focus();
+        Ok(first)
+    }
+
+    /// Returns an empty log of frames, for a run of many peers that can share files.
+    ///
+    /// It has details if most peers download. Events then cost several times more than logging them,
+    /// and a checkpoint is too large to be taken often. With lookups alone, the reverse holds.
+    fn frame_log(&self) -> Option<FrameLog> {
+        let Scenario {
+            protocol,
+            peers,
+            content,
+            ..
+        } = &self.scenario;
+        let is_swarm = content.iter().any(|it| it.fetchers > peers / 2);
+        let shares_files = protocol.as_ref().is_none_or(|it| it.name() == "files");
+        (shares_files && *peers > FEW_PEERS).then(|| FrameLog::new(is_key_record, is_swarm))
     }
 
     /// Sets up a repetition at time zero, which records what `focus` needs.
@@ -129,7 +153,7 @@ impl Repeatable {
 pub struct FirstRun {
     /// The run itself.
     pub runner: Box<dyn Runner>,
-    log: Option<Rc<RefCell<TopologyLog>>>,
+    log: Option<Rc<RefCell<Logs>>>,
     /// The estimated memory of an emitted event, or `None` if the protocol has no checkpoints.
     bytes_per_event: Option<u64>,
     capture: Capture,
@@ -137,17 +161,34 @@ pub struct FirstRun {
 }
 
 impl FirstRun {
+    /// Builds only the records that the logs take. Call it at each pause: a log may have become full.
+    pub fn focus(&mut self) {
+        let focus = if self.has_details() {
+            Focus::Frames
+        } else {
+            Focus::Topology
+        };
+        if let Some(controls) = self.runner.controls().filter(|_| self.log.is_some()) {
+            controls.focus(focus);
+        }
+    }
+
+    fn has_details(&self) -> bool {
+        let logs = self.log.as_ref().map(|it| it.borrow());
+        logs.is_some_and(|it| it.frames.as_ref().is_some_and(FrameLog::has_details))
+    }
+
     /// Estimates the bytes of a checkpoint, like [`Repetition::memory`]. Returns `None` if the
-    /// protocol has no checkpoints, or the run has no logs for choosing the checkpoint that a view
-    /// needs.
+    /// protocol has no checkpoints, the run has no logs for choosing the checkpoint that a view
+    /// needs, or its log has all details.
     #[must_use]
     pub fn checkpoint_memory(&self) -> Option<u64> {
         let run = &self.runner;
-        let is_useful = self.log.is_some() && self.bytes_per_event.is_some();
+        let is_useful = self.log.is_some() && self.bytes_per_event.is_some() && !self.has_details();
         is_useful.then(|| checkpoints::memory(&run.stats(), &run.totals(), self.bytes_per_event))
     }
 
-    /// Returns a repetition from here on, which needs [`Repetition::follow`] before it advances.
+    /// Returns a repetition from here on, which needs [`Repetition::focus`] before it advances.
     pub fn checkpoint(&mut self) -> Option<Repetition> {
         Some(Repetition {
             engine: self.runner.controls()?.checkpoint()?,
@@ -159,22 +200,38 @@ impl FirstRun {
 
     /// Ends the run, and returns its logs if it has any.
     #[must_use]
-    pub fn into_logs(mut self) -> Option<(TopologyLog, OperationTimes)> {
-        let topology = self.log?.take();
-        Some((topology, self.runner.controls()?.take_operation_times()))
+    pub fn into_logs(mut self) -> Option<(TopologyLog, OperationTimes, Option<FrameLog>)> {
+        let logs = self.log?.take();
+        let operations = self.runner.controls()?.take_operation_times();
+        Some((logs.topology, operations, logs.frames))
     }
 }
 
-/// The recorder of a first run.
-struct TopologyRecorder(Rc<RefCell<TopologyLog>>);
+#[derive(Default)]
+struct Logs {
+    topology: TopologyLog,
+    /// It is dropped when it exceeds `frame_bytes`.
+    frames: Option<FrameLog>,
+    frame_bytes: usize,
+}
 
-impl Recorder for TopologyRecorder {
+/// The recorder of a first run.
+struct LogRecorder(Rc<RefCell<Logs>>);
+
+impl Recorder for LogRecorder {
     fn wants(&self) -> Capture {
         Capture::Full
     }
 
     fn record(&mut self, record: &Record) {
-        self.0.borrow_mut().add(record);
+        let logs = &mut *self.0.borrow_mut();
+        logs.topology.add(record);
+        if let Some(frames) = &mut logs.frames {
+            frames.record(record);
+            if frames.memory() > logs.frame_bytes {
+                logs.frames = None;
+            }
+        }
     }
 }
 
@@ -202,9 +259,9 @@ impl Repetition {
         recorder.into_inner()
     }
 
-    /// Restricts further recording to the records needed to trace the operations of `peer`.
-    pub fn follow(&mut self, peer: Peer) {
-        self.engine.focus(Focus::Peer(peer));
+    /// Restricts further recording to the records that one view needs.
+    pub fn focus(&mut self, focus: Focus) {
+        self.engine.focus(focus);
     }
 
     /// Returns the first record from number `from` on that can still be the cause of a future event

@@ -67,10 +67,33 @@ impl TopologyLog {
     /// log was full by then.
     #[must_use]
     pub fn at(&self, at: Time) -> Option<Topology> {
+        let mut topology = Topology::with_traffic();
+        self.visit(at, |entry, change| {
+            let (messages, bytes) = match change {
+                Some(change) => {
+                    topology.add(change);
+                    return;
+                }
+                None if entry.what < CORRECTION => (1, entry.what.into()),
+                None => (0, i64::from(entry.what) - NO_CHANGE),
+            };
+            topology.count_traffic(entry.peer, entry.other, messages, bytes);
+        })?;
+        Some(topology)
+    }
+
+    /// Visits the records that change links, unless the log has become full.
+    pub fn changes(&self, visit: &mut dyn FnMut(&View<'_>)) -> Option<()> {
+        self.visit(Time::MAX, |_, change| {
+            change.into_iter().for_each(&mut *visit)
+        })
+    }
+
+    /// Visits the entries up to and including `at`, each with its record unless it is only traffic.
+    fn visit(&self, at: Time, mut visit: impl FnMut(&Entry, Option<&View<'_>>)) -> Option<()> {
         if self.overflow.is_some_and(|overflow| overflow <= at) {
             return None;
         }
-        let mut topology = Topology::with_traffic();
         let mut whole = self.whole.iter();
         let mut time = Time::ZERO;
         for entry in self.chunks.iter().flatten() {
@@ -79,18 +102,12 @@ impl TopologyLog {
             time = record.map_or(later, |record| record.time);
             match record {
                 _ if time > at => break,
-                Some(record) => _ = topology.add(&record.view()),
-                None if (CORRECTION..STEP).contains(&entry.what) => {
-                    let bytes = i64::from(entry.what) - NO_CHANGE;
-                    topology.count_traffic(entry.peer, entry.other, 0, bytes);
-                }
-                None if entry.what < CORRECTION => {
-                    topology.count_traffic(entry.peer, entry.other, 1, entry.what.into());
-                }
-                None => _ = topology.add(&self.step(entry, time)),
+                Some(record) => visit(entry, Some(&record.view())),
+                None if entry.what < STEP => visit(entry, None),
+                None => visit(entry, Some(&self.step(entry, time))),
             }
         }
-        Some(topology)
+        Some(())
     }
 
     /// Returns whether any peer ever admits a contact, unless the log is too short to tell.
@@ -107,7 +124,7 @@ impl TopologyLog {
             + self.whole.len() * (size_of::<Record>() + RECORD_HEAP_BYTES)
     }
 
-    /// Appends the next record of a run that is focused on its topology.
+    /// Appends the next record, if a topology depends on it.
     #[inline]
     pub(crate) fn add(&mut self, record: &Record) {
         match &record.what {
@@ -120,6 +137,12 @@ impl TopologyLog {
                 let other = step.fields.peer().unwrap_or(record.peer);
                 self.push(record, other, what.unwrap_or(WHOLE));
             }
+            What::Step { step, .. }
+                if !matches!(
+                    step.name,
+                    "admit" | "replace" | "evict" | "resume" | "block" | "role"
+                ) => {}
+            What::Event(event) if event.name != "mode" => {}
             What::Step { operation, step } if !record.is_state() => match step.fields.peer() {
                 Some(_) if step.name == "block" && is_index_block(&record.view()) => {}
                 Some(other) => {
@@ -128,7 +151,11 @@ impl TopologyLog {
                 }
                 None => self.push(record, record.peer, WHOLE),
             },
-            What::Dropped { .. } | What::Unreachable { .. } => {}
+            What::Received { .. }
+            | What::Timer(_)
+            | What::Command(_)
+            | What::Dropped { .. }
+            | What::Unreachable { .. } => {}
             _ => self.push(record, record.peer, WHOLE),
         }
     }

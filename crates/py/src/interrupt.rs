@@ -25,6 +25,11 @@ pub(crate) fn is_interrupted() -> bool {
     has_raised
 }
 
+/// Fails with the exception that interrupted this thread's computation, if any.
+pub(crate) fn check() -> PyResult<()> {
+    RAISED.take().map_or(Ok(()), Err)
+}
+
 /// Returns the exception that interrupted this thread's computation, or else `error`.
 pub(crate) fn or(error: PyErr) -> PyErr {
     RAISED.take().unwrap_or(error)

@@ -131,7 +131,7 @@ mod _native {
     #[pymodule_export]
     use super::node::{Node, identity_in};
     #[pymodule_export]
-    use super::on_demand::{FirstRunLog, OnDemand};
+    use super::on_demand::{FirstRunLog, LoggedReplay, OnDemand};
     #[pymodule_export]
     use super::peer::Peer;
     #[pymodule_export]

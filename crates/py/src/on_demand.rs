@@ -1,19 +1,20 @@
 //! [`OnDemand`]: a simulation of a built-in protocol whose records are computed when they are read.
 //!
 //! The *first run* records nothing, and is repeated when records are needed. Its log holds the
-//! topology, the times of operations and checkpoints.
+//! topology, the frames, the times of operations and checkpoints.
 
 use std::path::PathBuf;
 
 use peerglass_core::{Peer, Time};
 use peerglass_lab::{Scenario, registry};
-use peerglass_trace::internal::ReplayExt;
-use peerglass_trace::replay::Replay;
+use peerglass_trace::internal::{self, ReplayErrorExt, ReplayExt};
+use peerglass_trace::replay::{Replay, ReplayError};
 use pyo3::prelude::*;
 
 use crate::error::raise;
 use crate::interrupt::{self, is_interrupted};
 use crate::recorded::Recorded;
+use crate::replay::selection;
 use crate::scenario_file::ScenarioFile;
 use crate::simulate::{record_error, write_results};
 
@@ -44,6 +45,44 @@ impl FirstRunLog {
     #[getter]
     fn has_contacts(&self) -> Option<bool> {
         self.0.topology.has_contacts()
+    }
+}
+
+/// The pictures of a replay, from the log of its first run. Its methods keep the GIL, which makes
+/// them safe for threads and forks.
+#[pyclass(module = "peerglass._native")]
+pub(crate) struct LoggedReplay {
+    replay: internal::LoggedReplay,
+    log: Py<FirstRunLog>,
+}
+
+#[pymethods]
+impl LoggedReplay {
+    #[getter]
+    fn start(&self) -> f64 {
+        self.replay.tables().start()
+    }
+
+    #[getter]
+    fn end(&self) -> f64 {
+        self.replay.tables().end()
+    }
+
+    /// Returns the document with these tables, of which only the times are exact.
+    fn json(&self, tables: Vec<String>) -> String {
+        self.replay.tables().to_json_with(Some(&tables))
+    }
+
+    /// Returns the number of messages in flight, if the log has them.
+    fn in_flight(&self, seconds: f64) -> Option<usize> {
+        self.replay.in_flight(seconds)
+    }
+
+    /// Returns one frame as SVG, if the log has all that it shows.
+    fn frame_svg(&mut self, seconds: f64) -> Option<String> {
+        let topology = &self.log.get().0.topology;
+        self.replay
+            .frame_svg(seconds, &|visit| topology.changes(visit))
     }
 }
 
@@ -93,6 +132,30 @@ impl OnDemand {
         let operation = (Peer(peer), name);
         let (run, events) = (this.get().run).open_operation(log, operation, budget, is_interrupted);
         (Recorded::computed(run, this), events)
+    }
+
+    /// Returns the pictures of a window or an operation, unless they need the records.
+    fn logged_replay(
+        &self,
+        py: Python<'_>,
+        log: Py<FirstRunLog>,
+        start: Option<f64>,
+        end: Option<f64>,
+        operation: Option<String>,
+    ) -> PyResult<Option<LoggedReplay>> {
+        let sent = self
+            .run
+            .sent_between(start.unwrap_or(0.0), end.unwrap_or(f64::INFINITY));
+        if operation.is_none() && ReplayError::of_messages(sent).is_some() {
+            return Ok(None);
+        }
+        let selection = selection(start, end, None, operation)?;
+        let replay = py.detach(|| {
+            self.run
+                .logged_replay(&log.get().0, &selection, is_interrupted)
+        });
+        interrupt::check()?;
+        Ok(replay.map(|replay| LoggedReplay { replay, log }))
     }
 
     /// Returns the node-link graph at a time or at the end, unless `log` was full by then.

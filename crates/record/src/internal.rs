@@ -8,6 +8,7 @@ use crate::record::{Described, What};
 use crate::recorder::Recorder;
 use crate::totals::{MessageKind, Totals};
 
+pub use crate::frame_log::{Detail, FrameLog};
 pub use crate::operation_times::OperationTimes;
 pub use crate::reserved::*;
 
@@ -41,6 +42,8 @@ expose! {
             kind: fn(Described) -> What,
             local: &impl Describe,
         ) -> Cause;
+        fn skip(&mut self, records: u64) -> Cause;
+        fn is_new_version(&mut self, peer: Peer, version: u64) -> bool;
         fn note_operation(&mut self, time: Time, peer: Peer, operation: Operation);
         fn take_operation_times(&mut self) -> OperationTimes;
         fn note_role(&mut self, time: Time, peer: Peer, role: Option<&'static str>);

@@ -40,8 +40,12 @@ pub enum Focus {
     #[default]
     All,
     /// The topology: sent messages without their contents, links and roles. The times of operations
-    /// are tracked too.
+    /// are tracked too. The records that are built have about the numbers that they have under
+    /// `Frames`: only the order within one handler differs.
     Topology,
+    /// The frames of many peers: all records except the state that protocols show. The state of
+    /// hosts and the corrections take no number: each carries that of the next record.
+    Frames,
     /// The operations of one peer: its records, its messages, and what those cause at other peers.
     Peer(Peer),
 }
@@ -51,7 +55,7 @@ impl Focus {
     #[inline]
     fn includes(self, from: Peer, to: Peer) -> bool {
         match self {
-            Focus::All => true,
+            Focus::All | Focus::Frames => true,
             Focus::Topology => false,
             Focus::Peer(peer) => peer == from || peer == to,
         }
@@ -128,6 +132,8 @@ pub struct Journal<R: ?Sized> {
     focus: Focus,
     /// The role last passed to [`Journal::note_role`], indexed by peer.
     roles: Vec<Option<&'static str>>,
+    /// The version last passed to [`Journal::is_new_version`], indexed by peer.
+    versions: Vec<u64>,
     operations: OperationTimes,
     /// The most common kinds of record are filled in place in these fields, because moving a record
     /// takes longer than building it.
@@ -163,6 +169,7 @@ impl<R: Recorder> Journal<R> {
             words,
             focus: Focus::All,
             roles: Vec::new(),
+            versions: Vec::new(),
             operations: OperationTimes::default(),
             step: blank(What::Step { operation, step }),
             sent: blank(What::Sent {
@@ -182,6 +189,8 @@ impl<R: Recorder> Journal<R> {
     pub fn with<S: Recorder>(&self, recorder: S) -> Journal<S> {
         Journal {
             focus: self.focus,
+            roles: self.roles.clone(),
+            versions: self.versions.clone(),
             ..Journal::from(recorder, self.next)
         }
     }
@@ -271,8 +280,38 @@ impl<R: Recorder + ?Sized> Journal<R> {
     /// recorded.
     pub(crate) fn note_correction(&mut self, time: Time, peer: Peer, what: &dyn Fn() -> What) {
         if !matches!(self.focus, Focus::Peer(_)) {
+            let next = self.next;
             self.note_traffic(time, peer, Cause::NONE, |_| what());
+            self.rewind(next);
         }
+    }
+
+    /// Counts records that are not built, if the focus numbers them. Returns them as a cause.
+    #[inline]
+    pub(crate) fn skip(&mut self, records: u64) -> Cause {
+        if self.focus == Focus::Topology {
+            self.next += records;
+        }
+        Cause::NONE
+    }
+
+    /// Takes back the numbers of the state records from `next` on, if the focus gives those none.
+    fn rewind(&mut self, next: u64) {
+        if matches!(self.focus, Focus::Topology | Focus::Frames) {
+            self.next = next;
+        }
+    }
+
+    /// Returns whether the `version` of a peer's state differs from the last one, at first 0.
+    #[inline]
+    pub(crate) fn is_new_version(&mut self, peer: Peer, version: u64) -> bool {
+        let is_new = self.versions.get(peer.index()).copied().unwrap_or(0) != version;
+        if is_new {
+            self.versions
+                .resize(self.versions.len().max(peer.index() + 1), 0);
+            self.versions[peer.index()] = version;
+        }
+        is_new
     }
 
     /// Records that a timer fires.
@@ -285,7 +324,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
         timer: &impl Describe,
     ) -> Cause {
         if !self.focus.includes(peer, peer) {
-            return Cause::NONE;
+            return self.skip(1);
         }
         self.note_traffic(time, peer, cause, |words| {
             What::Timer(words.describe(timer))
@@ -304,7 +343,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
     ) -> Cause {
         // The `mode` event is always recorded, because topology views take roles from it.
         if !self.focus.includes_local(peer, cause) && local.name() != "mode" {
-            return Cause::NONE;
+            return self.skip(1);
         }
         self.note(time, peer, cause, |words| kind(words.describe(local)))
     }
@@ -336,6 +375,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
             let step = Step::new("role").with("field", "role").with("value", role);
             let operation = STATE;
             self.write(time, peer, Cause::NONE, What::Step { operation, step });
+            self.rewind(self.next - 1);
         }
     }
 
@@ -388,7 +428,7 @@ impl<R: Recorder + ?Sized> Journal<R> {
             return cause;
         }
         if !self.focus.includes(packet.from, packet.to) {
-            return Cause::NONE;
+            return self.skip(1);
         }
         if let What::Received {
             from,
@@ -415,6 +455,9 @@ impl<R: Recorder + ?Sized> Journal<R> {
             core::mem::swap(step, &mut reported.step);
             self.step.set_header(&mut self.next, time, peer, cause);
             self.recorder.record(&self.step);
+            if self.focus != Focus::All && reported.operation == STATE {
+                self.rewind(self.step.seq);
+            }
         }
         reported.step.fields.clear();
     }

@@ -44,6 +44,7 @@
 
 pub mod columns;
 pub mod csv;
+mod frame_log;
 pub mod header;
 #[doc(hidden)]
 pub mod internal;

@@ -7,23 +7,21 @@
 //! | view | source | cost |
 //! |---|---|---|
 //! | a topology | the log of the first run | reading it |
-//! | the text of an operation | one peer's records, from a checkpoint | up to its last response |
+//! | a picture or a walk, in a swarm | that log, which then has all details | reading it |
+//! | a picture, with many lookups | that log, and details from a checkpoint | up to its last message |
+//! | any other walk | one peer's records, from a checkpoint | up to its last response |
 //! | any that shows record numbers | a fully recorded repetition | recording up to that time |
 //!
-//! The text of an operation can start from a checkpoint of the first run: it shows no record
-//! numbers, and the first run logs when each operation takes steps. A frame cannot:
-//!
-//! - The number of a record depends on all earlier changes of shown state. A change is found only
-//!   by listing a peer's fields after each handler, so counting the records means building them.
-//! - A frame shows start times: of a field's value, a message in flight, a download, a timer. A
-//!   checkpoint does not hold those times, and in a swarm they reach back to its start. Leaving
-//!   the numbers out would therefore not be enough.
+//! The number of a record depends on all earlier changes of shown state. A change is found only by
+//! listing a peer's fields after each handler, so counting the records means building them. Walks
+//! and pictures show no record numbers, and a picture of many peers shows little state.
 //!
 //! Recording asks protocols for their steps and states, so a faulty protocol could behave
 //! differently when it is repeated. The first run therefore notes its counters at each of its
 //! pauses, of which there are at least a hundred, and a repetition fails if its counters differ.
 
 mod first_run_log;
+mod frames;
 
 use std::error::Error;
 use std::panic::AssertUnwindSafe;
@@ -68,9 +66,8 @@ struct Pause {
 /// The part of a run that is repeated.
 #[derive(Clone, Default)]
 struct Scope {
-    /// The only peer that is recorded, if not all are.
-    peer: Option<Peer>,
-    /// The checkpoint to resume from, or `None` for the start of the run. It requires `peer`.
+    focus: Focus,
+    /// The checkpoint to resume from, or `None` for the start of the run. It requires a `focus`.
     checkpoint: Option<Arc<Checkpoint>>,
     /// The number of pauses after which the traced operation takes no more steps.
     last_step: Option<usize>,
@@ -116,6 +113,7 @@ impl OnDemand {
             if !paused.is_some_and(&mut *progress) {
                 break;
             }
+            first.focus();
             checkpointer.pause(&mut first, pauses.len());
         }
         let run = Self {
@@ -179,7 +177,7 @@ impl OnDemand {
 
     /// Returns the records needed to trace the operation `name` of `peer`, and the number of events
     /// that are simulated up to its last step. The records serve no other view: their sequence
-    /// numbers differ from those of the whole run, and with a `log` they begin at one of its
+    /// numbers differ from those of the whole run, and with a `log` they may begin at one of its
     /// checkpoints.
     #[must_use]
     pub fn open_operation(
@@ -189,8 +187,17 @@ impl OnDemand {
         budget: u64,
         is_interrupted: fn() -> bool,
     ) -> (Run, u64) {
+        if let Some(frames) = log
+            .and_then(|it| it.frames.as_ref())
+            .filter(|it| it.has_details())
+        {
+            return (
+                self.excerpt(frames.trace(peer, name), budget, is_interrupted),
+                0,
+            );
+        }
         let mut scope = Scope {
-            peer: Some(peer),
+            focus: Focus::Peer(peer),
             ..Scope::default()
         };
         if let Some(log) = log
@@ -260,12 +267,9 @@ impl OnDemand {
     pub const SEGMENT: u64 = 1 << 15;
 
     fn repeat(&self, scope: &Scope, segment: u64) -> Result<CheckedRepetition, RunError> {
-        let (repetition, passed) = match (scope.peer, &scope.checkpoint) {
-            (Some(peer), Some(checkpoint)) => (checkpoint.resume(peer), checkpoint.passed),
-            (peer, _) => {
-                let focus = peer.map_or(Focus::All, Focus::Peer);
-                (self.repeatable.start(focus)?, 0)
-            }
+        let (repetition, passed) = match &scope.checkpoint {
+            Some(checkpoint) => (checkpoint.resume(scope.focus), checkpoint.passed),
+            None => (self.repeatable.start(scope.focus)?, 0),
         };
         Ok(CheckedRepetition {
             first_record: repetition.records(),

@@ -124,7 +124,7 @@ fn operations_of_a_larger_run_have_the_same_text_from_checkpoints() {
 
 /// Compares the walks of up to `count` operations of each protocol, spread over the run. Returns
 /// how many needed less than a quarter of its events.
-fn compare_walks(scenario: &Scenario, capture: Capture, count: usize) -> usize {
+pub(crate) fn compare_walks(scenario: &Scenario, capture: Capture, count: usize) -> usize {
     let (run, log, _) = simulate(scenario, capture);
     let whole = Recorded::Run(run.open(u64::MAX, OnDemand::SEGMENT, || false));
     let mut operations = whole.operations(None, None, None).unwrap();
@@ -160,7 +160,10 @@ fn the_walk_of_a_short_operation_computes_neither_the_start_nor_the_end_of_its_r
 }
 
 /// Runs `scenario` with a checkpoint at every pause.
-fn simulate(scenario: &Scenario, capture: Capture) -> (OnDemand, Option<FirstRunLog>, Findings) {
+pub(crate) fn simulate(
+    scenario: &Scenario,
+    capture: Capture,
+) -> (OnDemand, Option<FirstRunLog>, Findings) {
     let seed = scenario.seed;
     let mut log = None;
     let keep = |it| log = Some(it);
@@ -264,22 +267,26 @@ impl Runs {
         });
     }
 
-    /// Views are long, so a failure shows only the surroundings of the first difference.
     fn assert_same<T: Debug>(&self, what: &str, view: impl Fn(&Recorded) -> T) {
         let expected = format!("{:?}", view(&self.plain));
         for (name, run) in &self.others {
             let found = format!("{:?}", view(run));
-            if found != expected {
-                let same = found
-                    .chars()
-                    .zip(expected.chars())
-                    .take_while(|(a, b)| a == b);
-                let from = same.count().saturating_sub(300);
-                let [found, expected] =
-                    [found, expected].map(|it| String::from_iter(it.chars().skip(from).take(600)));
-                panic!("{what}, {name}:\n   found {found}\nexpected {expected}");
-            }
+            assert_same_text(&format!("{what}, {name}"), &found, &expected);
         }
+    }
+}
+
+/// Views are long, so a failure shows only the surroundings of the first difference.
+pub(crate) fn assert_same_text(what: &str, found: &str, expected: &str) {
+    if found != expected {
+        let same = found
+            .chars()
+            .zip(expected.chars())
+            .take_while(|(a, b)| a == b);
+        let from = same.count().saturating_sub(300);
+        let [found, expected] =
+            [found, expected].map(|it| String::from_iter(it.chars().skip(from).take(600)));
+        panic!("{what}:\n   found {found}\nexpected {expected}");
     }
 }
 

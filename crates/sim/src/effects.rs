@@ -53,7 +53,8 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             effects.watch(self.log.watches_steps() && is_traced(peer));
         }
         // A trace of only the topology still needs the steps that change links between peers.
-        effects.links = self.log.focus() == Focus::Topology;
+        effects.links = matches!(self.log.focus(), Focus::Topology | Focus::Frames);
+        effects.unbuilt_steps = 0;
         let slot = &mut slots[peer.index() >> *bits];
         let mut rng = Rng::for_step(self.world.seed, peer, slot.tick());
         let now = slot.clock(*now);
@@ -80,10 +81,11 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
                     self.alter_effects(peer, cause);
                 }
                 self.apply(peer, cause);
-                if self.shard.effects.is_watched() {
+                if self.shard.effects.links {
+                    self.log.skip(self.shard.effects.unbuilt_steps);
+                    self.show_host(peer, now);
+                } else if self.shard.effects.is_watched() {
                     self.show(peer, now, cause);
-                } else if self.shard.effects.links {
-                    self.show_role(peer);
                 }
             }
             Err(panic) => {

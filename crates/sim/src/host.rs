@@ -51,6 +51,13 @@ pub trait Host<P: Protocol> {
         None
     }
 
+    /// Returns a number that changes whenever the fields of [`Host::show`] do, and is 0 without
+    /// any. A run that is not fully recorded lists them only then.
+    #[doc(hidden)]
+    fn shown_version(&self) -> u64 {
+        0
+    }
+
     /// Returns the time at which the peer leaves permanently: it goes down and cannot restart. A
     /// host sets this time in a call that has a [`HostCx`], and never changes it.
     #[doc(hidden)]

@@ -139,6 +139,8 @@ pub(crate) struct Effects<P: Protocol> {
     /// If `links` is set, the operations for which the handler has logged a step, except for
     /// maintenance (operation 0).
     pub(crate) operations: Vec<Operation>,
+    /// The number of steps that the handler has taken without building them.
+    pub(crate) unbuilt_steps: u64,
     /// Allocations of earlier steps, kept for reuse.
     #[allow(clippy::vec_box, reason = "the boxed allocations are reused")]
     spare: Vec<Box<Told>>,
@@ -156,6 +158,7 @@ impl<P: Protocol> Effects<P> {
             saves: Vec::new(),
             watched,
             links: false,
+            unbuilt_steps: 0,
             operations: Vec::new(),
             spare: Vec::new(),
             lists: Vec::new(),
@@ -191,6 +194,7 @@ impl<P: Protocol> Sink<P> for Effects<P> {
         self.watched
     }
     fn watches_step(&mut self, operation: Operation) -> bool {
+        self.unbuilt_steps += 1;
         if self.links && operation.number != 0 {
             self.operations.push(operation);
         }
@@ -200,6 +204,7 @@ impl<P: Protocol> Sink<P> for Effects<P> {
         self.watched || self.links
     }
     fn spare(&mut self) -> Box<Told> {
+        self.unbuilt_steps = self.unbuilt_steps.saturating_sub(1);
         self.spare.pop().unwrap_or_default()
     }
     fn lend(&mut self) -> Vec<Peer> {

@@ -26,6 +26,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
         let at = peer.index() >> self.shard.bits;
         let slot = &self.shard.slots[at];
         let config = &*self.world.config;
+        let has_protocol = !self.shard.effects.links;
         let outcome = record_state(
             self.log,
             (self.shard.now, peer, cause),
@@ -34,7 +35,9 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             self.world.peer_keys(),
             &|show| {
                 show.set_peers(self.world.peers as usize);
-                slot.protocol.show(config, show);
+                if has_protocol {
+                    slot.protocol.show(config, show);
+                }
                 slot.host.show(show);
             },
         );
@@ -44,14 +47,18 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     }
 
     /// Records only a change of the role (such as "leader") of `peer`
-    /// ([`Protocol::REPORTS_TOPOLOGY`]).
+    /// ([`Protocol::REPORTS_TOPOLOGY`]), and of the fields of its host.
     #[inline]
-    pub(crate) fn show_role(&mut self, peer: Peer) {
+    pub(crate) fn show_host(&mut self, peer: Peer, clock: Time) {
         if self.is_up(peer) {
             let slot = self.shard.expect_slot(peer);
             let role = slot.protocol.shown_role(peer, &self.world.config);
             let role = role.or_else(|| slot.host.shown_role());
+            let version = slot.host.shown_version();
             self.log.note_role(self.shard.now, peer, role);
+            if self.log.is_new_version(peer, version) {
+                self.show(peer, clock, Cause::NONE);
+            }
         }
     }
 }

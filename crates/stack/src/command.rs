@@ -3,6 +3,7 @@
 use peerglass_core::{Describe, Fields, Peer};
 use peerglass_kad::{Mode, Target};
 use peerglass_store::{Cid, Local};
+use peerglass_transfer::internal::cid_text;
 
 /// A correlation id. The caller chooses it, and the events that answer the command repeat it.
 pub type Tag = u64;
@@ -176,7 +177,7 @@ impl Describe for Command {
             }
             Command::FetchBlock { tag, cid, sources } => {
                 fields.add("tag", *tag);
-                fields.add("cid", cid.to_string());
+                fields.add("cid", cid_text(cid));
                 fields.add("sources", &sources[..]);
             }
             Command::Neighbours { peers } => fields.add("peers", &peers[..]),
@@ -191,7 +192,7 @@ impl Describe for Command {
             }
             Command::FindProviders { tag, cid, wanted } => {
                 fields.add("tag", *tag);
-                fields.add("cid", cid.to_string());
+                fields.add("cid", cid_text(cid));
                 fields.add("wanted", *wanted);
             }
             Command::PutValue { tag, key, value } => {
@@ -204,7 +205,7 @@ impl Describe for Command {
                 fields.add("key", &key[..]);
             }
             Command::Local { cid, found } => {
-                fields.add("cid", cid.to_string());
+                fields.add("cid", cid_text(cid));
                 fields.add("here", found.is_some());
             }
             Command::Written { peer, bytes } => {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use peerglass_core::{Describe, Fields, Peer};
 use peerglass_kad::Mode;
 use peerglass_store::Cid;
+use peerglass_transfer::internal::cid_text;
 use peerglass_transfer::{FetchError, FetchSummary};
 use thiserror::Error;
 
@@ -166,11 +167,11 @@ impl Describe for Event {
         match self {
             Event::Joined { contacts } => fields.add("contacts", *contacts),
             Event::Mode { mode } => fields.add("mode", format!("{mode:?}").to_lowercase()),
-            Event::Lookup { cid } => fields.add("cid", cid.to_string()),
+            Event::Lookup { cid } => fields.add("cid", cid_text(cid)),
             Event::Arrived {
                 cid, size, from, ..
             } => {
-                fields.add("cid", cid.to_string());
+                fields.add("cid", cid_text(cid));
                 fields.add("bytes", *size);
                 fields.add("from", *from);
             }

@@ -14,8 +14,10 @@ use crate::topology::Topology;
 use crate::topology::draw::{Drawing, Edge};
 use crate::walk::Walk;
 
+pub use crate::replay::build::logged::{horizon, is_key_record};
 pub use crate::replay::history::Bar;
 pub use crate::replay::html::player_source;
+pub use crate::replay::logged::LoggedReplay;
 pub use peerglass_record::internal::*;
 
 expose! {

@@ -33,6 +33,7 @@ use std::collections::{BTreeMap, VecDeque};
 use peerglass_core::{Cx, Operation, Peer, Time};
 use peerglass_store::Cid;
 
+use crate::cid_text::cid_text;
 use crate::history::History;
 use crate::ledger::Ledger;
 use crate::link::{Link, LinkStats, Links};
@@ -82,7 +83,7 @@ impl<'c> Env<'_, 'c> {
     fn step(&mut self, fetch: u32, name: &'static str, cid: Cid, peer: Peer) {
         self.cx.step(operation(fetch), |step| {
             step.named(name)
-                .with("cid", cid.to_string())
+                .with("cid", cid_text(&cid))
                 .with("peer", peer)
         });
     }
@@ -98,7 +99,7 @@ impl Client {
         self.last += 1;
         let number = self.last;
         let config = env.config();
-        env.cx.step(operation(number), |step| {
+        env.cx.link_step(operation(number), |step| {
             step.named("fetch")
                 .with("root", root.to_string())
                 .with("sources", sources)
@@ -258,7 +259,7 @@ impl Client {
         }
         env.cx.step(session.operation(), |step| {
             step.named("links")
-                .with("cid", cid.to_string())
+                .with("cid", cid_text(&cid))
                 .with("links", links.len())
         });
         if links.len() > config.links {

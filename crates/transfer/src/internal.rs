@@ -5,6 +5,8 @@ use peerglass_store::Cid;
 
 use crate::transfer::Transfer;
 
+pub use crate::cid_text::cid_text;
+
 expose! {
     pub trait TransferExt for Transfer {
         fn on_asked_by_driver(&mut self, cid: &Cid, now: peerglass_core::Time);

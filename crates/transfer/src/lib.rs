@@ -78,6 +78,7 @@
 //! | [`wire`] | the wire format |
 
 mod cancels;
+mod cid_text;
 mod client;
 pub mod config;
 pub mod event;

@@ -7,6 +7,7 @@
 use peerglass_core::{Describe, Fields, Value};
 use peerglass_store::Cid;
 
+use crate::cid_text::cid_text;
 use crate::wire::{Load, Signal};
 
 /// A Bitswap message.
@@ -144,7 +145,7 @@ impl Describe for Message {
 }
 
 fn text(cid: &Cid) -> Value {
-    Value::Text(cid.to_string())
+    Value::Text(cid_text(cid))
 }
 
 #[cfg(test)]

@@ -3,8 +3,8 @@
 The run that was viewed last has one memory budget, and all others share a second. The previous run
 always keeps its cache. A run that loses it stays usable, and computes its records again.
 
-The latest runs also keep the log of their first run: its topology, the times of its operations and
-its checkpoints. Without it, those views repeat the simulation from the start.
+The latest runs also keep the log of their first run: its topology, its frames, the times of its
+operations and its checkpoints. Without it, those views repeat the simulation from the start.
 """
 
 from __future__ import annotations
@@ -20,12 +20,13 @@ from typing import Any
 from peerglass import _native, _platform
 from peerglass._outcome import Outcome
 from peerglass._records import memory
+from peerglass._records.lazy_replay import LazyReplay
 from peerglass.run import Run
 
 COUNTED_EVENTS = 50_000
-"""Up to this many events, `repr` counts the records, which takes about a tenth of a second."""
+"""Up to this many events, `repr` and a replay compute the records, in a tenth of a second."""
 
-LOG_BYTES = 384 << 20
+LOG_BYTES = 768 << 20
 """The maximum size of the logs of all runs together."""
 
 _logs: dict[object, _native.FirstRunLog] = {}
@@ -77,16 +78,30 @@ class OnDemandRun(Run):
         known = log.has_contacts if (log := _logs.get(self._key)) else None
         return super()._has_contacts() if known is None else known
 
-    def _walk(self, peer: int, operation: str) -> str:
+    def _replay(
+        self, start: float | None, end: float | None, filter: str | None, operation: str | None
+    ) -> _native.Replay | LazyReplay:
+        def build() -> _native.Replay:
+            return self._native.replay(start, end, filter, operation)
+
+        log = self._own_log()
+        if log is None or filter is not None or self._simulation.events <= COUNTED_EVENTS:
+            return build()
+        logged = self._simulation.logged_replay(log, start, end, operation)
+        return build() if logged is None else LazyReplay(logged, build)
+
+    def _trace(self, peer: int, operation: str) -> _native.Recorded:
         # Recording one operation is far faster than recording all, but serves no later view.
         if self._walked_events >= self._simulation.events or self._is_counted():
-            return super()._walk(peer, operation)
-        # After a fork, a thread that no longer exists may hold the lock of a checkpoint.
-        log = _logs.get(self._key) if os.getpid() == self._process else None
+            return super()._trace(peer, operation)
+        log = self._own_log()
         records, events = self._simulation.open_operation(log, peer, operation, memory.budget())
-        walk = records.walk(peer, operation)
         self._walked_events += events
-        return walk
+        return records
+
+    def _own_log(self) -> _native.FirstRunLog | None:
+        # After a fork, a thread that no longer exists may hold the lock of a checkpoint.
+        return _logs.get(self._key) if os.getpid() == self._process else None
 
     def _is_counted(self) -> bool:
         cache = _caches.get(self._key)

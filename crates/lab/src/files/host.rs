@@ -468,6 +468,10 @@ impl Host<Stack> for LabHost {
         super::show::role(&self.have, &|it| self.catalogue.content(it))
     }
 
+    fn shown_version(&self) -> u64 {
+        self.arrived + self.have.len() as u64
+    }
+
     fn on_event(&mut self, event: Event, cx: &mut HostCx<'_, Stack>) {
         let (tag, answer) = match event {
             Event::Lookup { cid } => {

@@ -8,9 +8,9 @@
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use peerglass_core::Peer;
 use peerglass_lab::repeat::{FirstRun, Repetition, TopologyLog};
-use peerglass_record::internal::OperationTimes;
+use peerglass_record::Focus;
+use peerglass_record::internal::{FrameLog, OperationTimes};
 
 /// The maximum size of the checkpoints of one run.
 const CHECKPOINT_BYTES: u64 = 160 << 20;
@@ -22,11 +22,12 @@ const MARGIN: u64 = 4;
 /// The minimum assumed cost of a copy, in events, so that a small run takes no checkpoint.
 const MIN_COPY_COST: f64 = 1000.0;
 
-/// The topology, the times of operations and the checkpoints of a first run.
+/// The topology, the frames, the times of operations and the checkpoints of a first run.
 pub struct FirstRunLog {
     /// The topology at every instant.
     pub topology: TopologyLog,
     pub(super) operations: OperationTimes,
+    pub(super) frames: Option<Arc<FrameLog>>,
     /// In chronological order.
     pub(super) checkpoints: Vec<Arc<Checkpoint>>,
 }
@@ -35,7 +36,9 @@ impl FirstRunLog {
     /// Estimates the log's memory use in bytes.
     #[must_use]
     pub fn memory(&self) -> u64 {
-        (self.topology.memory() + self.operations.memory()) as u64 + memory(&self.checkpoints)
+        let frames = self.frames.as_ref().map_or(0, |it| it.memory());
+        (self.topology.memory() + frames + self.operations.memory()) as u64
+            + memory(&self.checkpoints)
     }
 }
 
@@ -49,12 +52,12 @@ pub(super) struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// Returns a repetition from here on that records `peer`.
-    pub(super) fn resume(&self, peer: Peer) -> Repetition {
+    /// Returns a repetition from here on that records what `focus` needs.
+    pub(super) fn resume(&self, focus: Focus) -> Repetition {
         // Copying does not modify the run, so a poisoned lock is harmless.
         let run = self.run.lock().unwrap_or_else(PoisonError::into_inner);
         let mut copy = run.checkpoint().expect("it is a copy itself");
-        copy.follow(peer);
+        copy.focus(focus);
         copy
     }
 }
@@ -116,10 +119,11 @@ impl Checkpointer {
 
     /// Ends `run`, and returns its log if its protocol and scenario allow one.
     pub(super) fn finish(self, run: FirstRun) -> Option<FirstRunLog> {
-        let (topology, operations) = run.into_logs()?;
+        let (topology, operations, frames) = run.into_logs()?;
         Some(FirstRunLog {
             topology,
             operations,
+            frames: frames.map(Arc::new),
             checkpoints: self.checkpoints,
         })
     }

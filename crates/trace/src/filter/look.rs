@@ -156,6 +156,9 @@ impl Look for View<'_> {
     fn operation(&self) -> Option<Cow<'_, str>> {
         self.operation.map(|operation| operation.to_string().into())
     }
+    fn operation_number(&self) -> Option<u32> {
+        Some(self.operation?.number)
+    }
     fn field(&self, name: &str) -> Option<Cow<'_, Value>> {
         self.fields?.get(name).map(Cow::Owned)
     }

@@ -24,16 +24,18 @@
 //!
 //! | level | modules | purpose |
 //! |---|---|---|
+//! | 5 | `logged` | pictures from the log of an unrecorded run |
 //! | 4 | `presentation`, `picture`, `html` | an author's additions, and the renderers |
 //! | 3 | `build`, `history` | replays of records, and of a history |
 //! | 2 | `staging`, `json` | derived tables, and the document |
 //! | 1 | `tables`, `drawings`, `model` | the rows, and the replay that holds them |
 
-mod build;
+pub(crate) mod build;
 mod drawings;
 pub(crate) mod history;
 pub(crate) mod html;
 mod json;
+pub(crate) mod logged;
 mod model;
 mod picture;
 mod presentation;

@@ -8,6 +8,7 @@ use peerglass_store::Cid;
 use smallvec::SmallVec;
 
 use super::{Client, Env};
+use crate::cid_text::cid_text;
 use crate::link::{Link, LinkStats};
 use crate::schedule::{Candidate, Choice, pick};
 use crate::session::{Session, operation};
@@ -193,7 +194,7 @@ impl Client {
             .want(peer, cid, WantKind::Block, priority, is_full_list);
         env.cx.step(operation(want.fetches[0]), |step| {
             step.named("ask")
-                .with("cid", cid.to_string())
+                .with("cid", cid_text(&cid))
                 .with("peer", peer)
                 .with("why", why)
                 .with("expected_in", eta)

@@ -4,6 +4,7 @@ use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
 use super::{Client, Env};
+use crate::cid_text::cid_text;
 use crate::link::Link;
 use crate::session::operation;
 use crate::source::{LossReason, Source, State};
@@ -91,7 +92,7 @@ impl Client {
             session.on_hit(from);
             env.cx.link_step(session.operation(), |step| {
                 step.named("block")
-                    .with("cid", cid.to_string())
+                    .with("cid", cid_text(&cid))
                     .with("peer", from)
                     .with("bytes", size)
             });
@@ -185,7 +186,7 @@ impl Client {
         env.out.cancel(peer, cid);
         env.cx.step(operation(fetch), |step| {
             step.named("fallback")
-                .with("cid", cid.to_string())
+                .with("cid", cid_text(&cid))
                 .with("from", peer)
                 .with("why", why)
         });
@@ -273,7 +274,7 @@ impl Client {
             let misses = session.source(from).map_or(0, Source::on_miss);
             env.cx.step(session.operation(), |step| {
                 step.named("dont_have")
-                    .with("cid", cid.to_string())
+                    .with("cid", cid_text(&cid))
                     .with("peer", from)
                     .with("asked_for_block", was_asked)
             });

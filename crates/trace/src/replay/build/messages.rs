@@ -61,6 +61,11 @@ impl Messages {
         self.rows.len().saturating_sub(self.ended.len())
     }
 
+    /// Returns whether the record `sent` has begun a row.
+    pub(super) fn contains(&self, sent: u64) -> bool {
+        self.rows.contains_key(&sent)
+    }
+
     pub(super) fn peer_starts(&mut self, record: u64) {
         self.start = Some(record);
         self.sent_at_startup.clear();
@@ -218,7 +223,7 @@ fn set_outcome(row: &mut Row<Message>, outcome: &dyn Look, now: Cursor) {
 
 /// Returns a message's fields as one line. A Python message that is a string or a tuple has the
 /// single field `value`, whose name is omitted.
-fn contents(record: &dyn Look) -> String {
+pub(super) fn contents(record: &dyn Look) -> String {
     let line = fields::line(record);
     match line.strip_prefix("value=") {
         Some(value) if Some(value) == record.name() => String::new(),

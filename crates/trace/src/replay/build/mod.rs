@@ -24,6 +24,7 @@ mod faults;
 mod fields;
 pub mod index;
 mod links;
+pub(crate) mod logged;
 mod lookup;
 mod messages;
 mod notes;
@@ -59,7 +60,8 @@ use super::tables::{COUNTEREXAMPLE, Correction, Cursor, LAW_BROKEN, PARTIAL_RUN,
 use crate::filter::Look;
 use crate::{Kind, Record, RunHeader};
 
-/// The number of records read after the window, to learn when its rows end.
+/// The number of records read after the window, to learn when its rows end. Records of shown state
+/// do not count, so that a [`logged`] run, which lacks most of them, is read equally far.
 const LOOKAHEAD: u32 = 500_000;
 
 /// The time that a replay of one operation waits for responses after the operation's end, in
@@ -238,13 +240,22 @@ impl Builder {
         // Keep time monotonic, so that rows stay ordered even if a file's timestamps go backwards.
         let time = seconds(record.time().since(origin)).max(self.now.time);
         self.now = Cursor::new(time, Some(record.seq()));
-        let is_ahead = self.store.is_after(time) || (self.has_ended && self.messages.len() == 0);
-        self.read_ahead = if is_ahead { self.read_ahead + 1 } else { 0 };
+        let is_ahead = self.store.is_after(time) || self.is_operation_over();
+        self.read_ahead = if is_ahead {
+            self.read_ahead + u32::from(!record.is_state())
+        } else {
+            0
+        };
         self.peers.observe(record, &mut self.store);
         if kind == Kind::Up {
             self.messages.peer_starts(record.seq());
         }
         self.links.advance(self.now, &mut self.store);
+    }
+
+    /// Returns whether the selected operation and all its messages have ended.
+    fn is_operation_over(&self) -> bool {
+        self.has_ended && self.messages.len() == 0
     }
 
     /// Returns whether `record`, which belongs to `operation`, is selected.

@@ -151,12 +151,7 @@ impl NoteClassifier {
             }
             (Kind::Up, _) if is_restart => NoteKind::Fault,
             (Kind::Step | Kind::Up, _) => NoteKind::Step,
-            // A peer and its block store exchange these for every block.
-            (Kind::Event, "lookup" | "arrived") | (Kind::Command, "local")
-                if self.has_downloads =>
-            {
-                NoteKind::Step
-            }
+            (kind, name) if self.has_downloads && is_block_exchange(kind, name) => NoteKind::Step,
             (Kind::Event, _) if self.narrated.is_some() && record.cause() == self.narrated => {
                 NoteKind::Step
             }
@@ -181,6 +176,14 @@ impl NoteClassifier {
                 Some(_) => false,
             }
     }
+}
+
+/// Returns whether a peer and its block store exchange this event or command for every block.
+pub(super) fn is_block_exchange(kind: Kind, name: &str) -> bool {
+    matches!(
+        (kind, name),
+        (Kind::Event, "lookup" | "arrived") | (Kind::Command, "local")
+    )
 }
 
 fn note(

@@ -95,7 +95,7 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
 }
 
 /// Returns the main picture, followed by the others that have drawings.
-fn pictures(replay: &Replay) -> Vec<Picture> {
+pub(super) fn pictures(replay: &Replay) -> Vec<Picture> {
     use Picture::{Graph, Lanes, Network, Plot, SpaceTime};
     // The suggested picture is used only for a single operation. With several lookups, the network
     // picture shows whichever is running.

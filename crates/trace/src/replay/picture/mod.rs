@@ -44,6 +44,7 @@ mod xor_tree;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::drawings::Picture;
 use super::model::{Replay, Source, counted};
 use super::tables::{Cursor, Direction, Fault, Message, Row, StateValue};
 use crate::colours;
@@ -72,6 +73,20 @@ impl Replay {
     #[must_use]
     pub fn vega(&self) -> String {
         vega::specification(self)
+    }
+
+    /// Returns the first picture of every frame.
+    pub(super) fn main_picture(&self) -> Picture {
+        match swarm::is_only_picture(self) {
+            true => Picture::Blocks,
+            false => frame::pictures(self)[0],
+        }
+    }
+
+    /// Returns whether the network at `cursor` has neither a lookup nor transfers to show instead
+    /// of the peers' contacts.
+    pub(super) fn draws_contacts(&self, cursor: Cursor) -> bool {
+        self.lookup_at(cursor).is_none() && self.transfers().all(|it| it.begins() > cursor)
     }
 
     /// Formats a time as "1.500 s", or as "event 3": a counterexample's nth event is recorded at n

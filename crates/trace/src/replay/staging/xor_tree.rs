@@ -173,6 +173,12 @@ impl<'a> Tree<'a> {
         self.leaves.len()
     }
 
+    /// Returns whether `cursor` is within the lookup, or has a bucket that the lookup also has.
+    pub(crate) fn has_table_at(&self, cursor: Cursor) -> bool {
+        (self.lookup.operation.start..=self.end).contains(&cursor.time)
+            || self.table.iter().any(|row| row.is_active(cursor))
+    }
+
     /// Returns the picture at `cursor`, from back to front.
     pub(crate) fn marks(&self, cursor: Cursor) -> Vec<Mark> {
         let table = self.table.iter().filter(|row| row.is_active(cursor));

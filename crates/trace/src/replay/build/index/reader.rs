@@ -6,12 +6,13 @@ use std::{panic, thread};
 
 use peerglass_core::Time;
 
-use super::super::operation_id::OperationIds;
+use super::super::operation_id::{OperationId, OperationIds};
 use super::super::store::seconds;
 use super::super::{Builder, LOOKAHEAD, ReplayError, Selection};
 use super::codec::{Codec, each};
 use super::entry::{Form, StoredRecord};
 use super::indexer::cursor;
+use super::lifetimes::Steps;
 use super::restore::value_rows;
 use super::states::InEffect;
 use super::{Head, Indexed, Part, TOPOLOGY_KINDS};
@@ -54,6 +55,11 @@ pub fn replay(
             },
             || run.scan(head.last + 1..=u64::MAX, None, &mut add),
         );
+        // The plan has counted state records too, so the builder may have read further segments.
+        if selection.operation.is_none() && index.load_rest(builder.now.record, head.last)? {
+            skippable = index.plan(selection)?.min(skippable);
+            continue;
+        }
         builder
             .states
             .prepend(scanned.and(rows)?, &mut builder.store);
@@ -170,8 +176,8 @@ impl<'a> Reader<'a> {
         self.heads.partition_point(|head| head.last < record)
     }
 
-    /// Returns how many segments may be skipped. For a window, it also loads the heads of all
-    /// segments that will be read.
+    /// Returns how many segments may be skipped. For a window, it also loads the heads of the
+    /// segments that will be read in any case.
     fn plan(&mut self, selection: &Selection) -> Option<usize> {
         let end = selection.end.map_or(f64::INFINITY, seconds);
         if selection.operation.is_some() {
@@ -198,6 +204,18 @@ impl<'a> Reader<'a> {
         let duplicated = self.heads[before..].iter().filter_map(|it| it.duplicated);
         let originals = duplicated.map(|sent| self.segment_of(sent));
         Some(originals.fold(before, usize::min))
+    }
+
+    /// Loads the heads up to that of `record`. Returns whether a new one continues a message or an
+    /// operation that was last recorded at or before `restored`.
+    fn load_rest(&mut self, record: u64, restored: u64) -> Option<bool> {
+        let known = self.heads.len();
+        self.count(|head| head.last < record)?;
+        let continued = self.parts(known..self.heads.len(), Part::Continued)?;
+        let steps = each::<(OperationId, Steps)>(&continued).map(|(_, steps)| steps.last);
+        let messages = self.heads[known..].iter().filter_map(|it| it.duplicated);
+        let oldest = steps.chain(messages).min();
+        Some(oldest.is_some_and(|it| it <= restored))
     }
 
     /// Counts the segments before the first that fails `test`.
