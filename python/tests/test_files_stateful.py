@@ -53,6 +53,21 @@ def test_a_half_applied_version_is_reverted_when_the_earlier_one_is_published_ag
     )
 
 
+@pytest.mark.long
+def test_a_held_version_does_not_count_as_complete_after_a_download_of_its_ticket() -> None:
+    check(
+        [
+            {"do": "share"},
+            {"do": "keep"},
+            {"do": "calm"},
+            {"do": "empty", "user": "anna"},
+            {"do": "share"},
+            {"do": "calm"},
+            {"do": "get"},
+        ]
+    )
+
+
 def test_shrinking_leaves_only_the_steps_and_arguments_that_a_failure_needs() -> None:
     def fails(steps: list[Step]) -> bool:
         return {3, 17, 18} <= {it.get("ms") for it in steps}

@@ -110,8 +110,8 @@ pub(crate) struct Job {
     is_text: bool,
     /// The name that a code offers for all of the content.
     pub(crate) name: Option<PathBuf>,
-    /// The number of the sender's folder, if the content was found by its published name.
-    pub(crate) folder: Option<u64>,
+    /// The published name by which the content was found, and the number of the sender's folder.
+    pub(crate) published: Option<(String, u64)>,
     /// Whether no user has asked for this very version, so that a doubtful update is held.
     pub(crate) is_unattended: bool,
     /// The patterns that select entries; `None` fetches all.
@@ -136,7 +136,7 @@ impl Job {
             bytes: None,
             is_text: false,
             name: None,
-            folder: None,
+            published: None,
             is_unattended: false,
             patterns: None,
         })
@@ -478,6 +478,7 @@ impl Fetcher<'_> {
     }
 
     fn policy(&self, job: &Job) -> Policy {
+        let (name, folder) = job.published.clone().unzip();
         Policy {
             records: Records::new(self.dir.path()),
             reporter: self.dir.reporter.clone(),
@@ -485,7 +486,8 @@ impl Fetcher<'_> {
             update: self.update,
             origin: Origin {
                 sender: job.source.ticket.as_ref().map(|it| it.peer.to_bytes()),
-                folder: job.folder,
+                folder,
+                name,
             },
             is_unattended: job.is_unattended,
             serves: self.seeding.is_some() || self.dir.service.is_some() || self.dir.is_named(),

@@ -305,7 +305,8 @@ impl Keeper {
             node: Some(&service.node),
         };
         let mut job = Job::new(source)?;
-        job.folder = record.publisher.as_ref().and_then(|it| it.folder);
+        let publisher = record.publisher.as_ref();
+        job.published = publisher.and_then(|it| it.path.clone().zip(it.folder));
         job.is_unattended = !record.is_confirmed;
         job.claim = (request.claim.clone()).map(|(token, item)| Claim::new(token, item));
         let mut result = Fetched::default();

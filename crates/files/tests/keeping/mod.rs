@@ -263,3 +263,37 @@ async fn a_follower_that_missed_the_publishing_passes_the_version_on_without_the
     wait_until(&cleo, |all| has(&all[0], &second)).await;
     assert_eq!(text(&world, "cleo-copy/plan"), "second");
 }
+
+/// Returns a publisher, and a follower whose `copy` is complete.
+async fn class(world: &World) -> (Files, Files) {
+    let anna = world.open("anna", loopback()).await;
+    let first = publish(world, &anna, "one").await;
+    let ben = world.open("ben", joining(&anna).await).await;
+    ben.follow(&first.ticket, Some("anna")).await.unwrap();
+    keep(world, &ben, "anna/course", "copy").await;
+    wait_until(&ben, |all| has(&all[0], &first)).await;
+    (anna, ben)
+}
+
+#[tokio::test]
+async fn files_that_a_ticket_lacks_are_removed_only_by_a_version_of_their_name() {
+    let world = World::new();
+    let (anna, ben) = class(&world).await;
+    fs::create_dir(world.path("other")).unwrap();
+    fs::write(world.path("other/sheet"), "sheet").unwrap();
+    let other = anna.share(world.path("other")).await.unwrap();
+    for options in [
+        GetOptions::new().overwrite(true),
+        GetOptions::new().update(true),
+    ] {
+        let fetched = ben.get_with(&other.ticket, world.path("copy"), options);
+        fetched.await.unwrap();
+        assert_eq!(text(&world, "copy/plan"), "one");
+    }
+
+    fs::rename(world.path("course/plan"), world.path("course/moved")).unwrap();
+    let next = anna.share_with(world.path("course"), ShareOptions::new().publish(true));
+    let next = next.await.unwrap();
+    wait_until(&ben, |all| has(&all[0], &next)).await;
+    assert!(!world.path("copy/plan").exists());
+}

@@ -15,6 +15,8 @@ pub struct Origin {
     pub sender: Option<Vec<u8>>,
     /// For a published version, the [number](crate::notes::Lineage::folder) of the sender's folder.
     pub folder: Option<u64>,
+    /// For a published version, its name and the path inside it.
+    pub name: Option<String>,
 }
 
 /// A reason not to apply an update without the user.

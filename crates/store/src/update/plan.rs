@@ -116,6 +116,7 @@ impl Update {
             left_out: BTreeMap::new(),
             scope: None,
         };
+        update.record.restore_leftovers(&update.origin);
         update.follow_case_renames();
         let cached = std::mem::take(&mut update.record.cached);
         let hash = update.tree.hash();

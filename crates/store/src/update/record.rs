@@ -9,7 +9,9 @@
 //!   2  root CID         4  intent       or 5: size and 6: pieces. An intent to remove has no CID
 //!   6  inner node       5  file      1: path; 2: fingerprint; 6: pieces
 //!      1: CID; 2: bytes 7  original  1: path
-//!                       8  history   1: sender; 2: folder; 3: the CID that was undone
+//!                       8  history   1: sender; 2: folder; 3: the CID that was undone;
+//!                                    4: published name
+//!                       9  leftover  as an entry
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -61,6 +63,9 @@ pub struct Record {
     pub(super) originals: BTreeSet<PathBuf>,
     /// The sender's entries, as they were delivered.
     pub(super) entries: BTreeMap<PathBuf, Entry>,
+    /// The entries of a published `origin` that a later ordinary download lacked. A ticket names no
+    /// folder, so they rejoin the base only for the next version that comes by that name.
+    pub(super) leftovers: BTreeMap<PathBuf, Entry>,
     /// The entries that an update was about to put in place or remove.
     pub(super) intents: BTreeMap<PathBuf, Option<Entry>>,
     /// The files of the destination, as they were when they were last hashed or written.
@@ -184,10 +189,15 @@ impl Record {
             let new = tree.get(path).filter(|_| path.parent().is_some());
             new.is_some_and(|new| new.cid == old.cid || is_skipped(path))
         });
-        self.entries.retain(|path, entry| {
-            (is_same_share || is_skipped(path) || !tree.covers(path, entry))
-                && under(&out, path).symlink_metadata().is_ok()
+        self.entries
+            .retain(|path, _| under(&out, path).symlink_metadata().is_ok());
+        let dropped = self.entries.extract_if(.., |path, entry| {
+            !is_same_share && !is_skipped(path) && tree.covers(path, entry)
         });
+        let dropped = Vec::from_iter(dropped);
+        if self.origin.name.is_some() {
+            self.leftovers.extend(dropped);
+        }
         for (path, entry) in tree.entries().filter(|(path, _)| !is_skipped(path)) {
             let old = self.entries.insert(path.to_owned(), entry.clone());
             if !was_there(path) {
@@ -205,16 +215,33 @@ impl Record {
         self.save_as(tree, origin)
     }
 
+    /// Adds the leftovers to the base, if a version from `origin` is their successor.
+    pub(super) fn restore_leftovers(&mut self, origin: &Origin) {
+        if *origin != self.origin {
+            return;
+        }
+        for (path, entry) in std::mem::take(&mut self.leftovers) {
+            if under(&self.destination, &path).symlink_metadata().is_ok() {
+                self.entries.entry(path).or_insert(entry);
+            }
+        }
+    }
+
     /// Saves the record as that of the version `tree`.
     pub(super) fn save_as(&mut self, tree: &Tree, origin: Origin) -> Result<(), StorageError> {
         // Anyone can pass on the same version, and a ticket does not name the sender's folder.
         let is_news = self.root != Some(tree.root) && origin.sender != self.origin.sender;
         if origin.folder.is_some() || origin.sender.is_some() && is_news {
+            if self.origin != origin {
+                self.leftovers.clear();
+            }
             self.origin = origin;
         }
         self.undone.take_if(|_| self.root != Some(tree.root));
+        self.leftovers
+            .retain(|path, _| !self.entries.contains_key(path));
         self.originals
-            .retain(|path| self.entries.contains_key(path));
+            .retain(|path| self.entries.contains_key(path) || self.leftovers.contains_key(path));
         self.root = Some(tree.root);
         self.nodes = Arc::new(tree.nodes.clone());
         self.save()
@@ -256,6 +283,9 @@ impl Record {
             put_bytes_field(&mut out, 7, &encode_entry(path, None));
         }
         put_bytes_field(&mut out, 8, &self.encode_history());
+        for (path, entry) in &self.leftovers {
+            put_bytes_field(&mut out, 9, &encode_entry(path, Some(entry)));
+        }
         out.extend(HashKind::Blake3.digest(&out));
         out
     }
@@ -270,6 +300,9 @@ impl Record {
         }
         if let Some(undone) = self.undone {
             put_bytes_field(&mut out, 3, &undone.to_bytes());
+        }
+        if let Some(name) = &self.origin.name {
+            put_bytes_field(&mut out, 4, name.as_bytes());
         }
         out
     }
@@ -335,7 +368,9 @@ impl Record {
             8 => {
                 self.origin.sender = fields.bytes(1).map(<[u8]>::to_vec);
                 (self.origin.folder, self.undone) = (fields.varint(2), fields.cid(3));
+                self.origin.name = fields.bytes(4).map(|it| String::from_utf8_lossy(it).into());
             }
+            9 => drop(self.leftovers.insert(path()?, fields.entry()?)),
             _ => {}
         }
         Some(())
