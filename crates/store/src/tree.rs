@@ -11,7 +11,7 @@ use crate::export::{ExportError, MAX_LEVELS};
 use crate::import::MAX_DEPTH;
 use crate::notes::Notes;
 use crate::platform::names::component;
-use crate::platform::{open_for_reading, read_exact_at};
+use crate::platform::{name_bytes, open_for_reading, read_exact_at};
 use crate::unixfs::{self, Chunk, Node};
 use crate::{BlockSource, Cid, HashKind, MAX_BLOCK, Metadata, ReadError, cid_of, verify};
 
@@ -148,9 +148,12 @@ impl Tree {
     }
 
     /// Returns whether the file at `path` is an unfinished download of the entry `subpath`: each
-    /// piece has either arrived, or is still zeroes.
+    /// piece has either arrived, or is still zeroes. A link must have the same target.
     pub(crate) fn explains(&self, subpath: &Path, path: &Path) -> bool {
         let kind = self.get(subpath).map(|entry| &entry.kind);
+        if let Ok(target) = path.read_link() {
+            return name_bytes(target.as_os_str()).is_some_and(|it| kind == Some(&Kind::Link(it)));
+        }
         let (Some(Kind::File { pieces, .. }), Ok(file)) = (kind, open_for_reading(path)) else {
             return false;
         };

@@ -41,7 +41,7 @@ const ALLOWED: &[(&str, usize, &str)] = &[
     ("store/src/disk/other_stores.rs", 2, DATA),
     (
         "store/src/download/guard.rs",
-        5,
+        6,
         "what the guard has found to be the sender's",
     ),
     (
@@ -53,11 +53,6 @@ const ALLOWED: &[(&str, usize, &str)] = &[
         "store/src/download/output.rs",
         2,
         "files in the `.part`, after the guard has seen them",
-    ),
-    (
-        "store/src/download/stale.rs",
-        1,
-        "the links that a killed download has made in its `.part`",
     ),
     ("store/src/private.rs", 1, DATA),
     ("store/src/saved.rs", 2, DATA),

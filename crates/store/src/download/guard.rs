@@ -5,6 +5,7 @@
 //! to be the sender's. The hidden staging directory of an update, and the `.part` of a single file,
 //! need no such care.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -14,11 +15,12 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use super::names::part_path;
 use crate::disk::Root;
 use crate::displace::{Bin, Operation, displace};
+use crate::error::IoContext;
 use crate::own::is_staged;
 use crate::paths::{exists, is_directory, leaves};
 use crate::platform::{flush_path, holds_data};
 use crate::tree::{Tree, Walk};
-use crate::{Cid, DiskStore};
+use crate::{Cid, DiskStore, StorageError};
 
 /// The guard of one download's `.part`, and the operation that changes its output.
 pub(super) struct Guard {
@@ -92,12 +94,10 @@ impl Guard {
         }
         for (file, found) in leaves(path)? {
             if let Some(subpath) = self.guarded(&file)
-                && found.is_file()
-                && holds_data(&file, &found)
+                && (found.is_symlink() || found.is_file() && holds_data(&file, &found))
                 && !self.trees().any(|tree| tree.explains(subpath, &file))
             {
-                let slot = self.operation().slot(&self.out.join(subpath), None)?;
-                displace(&file, &slot, None)?;
+                self.move_to_bin(subpath)?;
             }
         }
         // It may itself have gone to the bin.
@@ -105,6 +105,27 @@ impl Guard {
             true => remove_tree(path),
             false => Ok(()),
         }
+    }
+
+    /// Takes all symbolic links out of the `.part`, so that nothing is written through one.
+    pub(super) fn discard_links(&self) -> Result<(), StorageError> {
+        // `self.tree` must wait for the entries that have yet to arrive.
+        let own = LazyCell::new(|| known_tree(&self.store, self.root));
+        let all = leaves(&self.part).doing("list", &self.part)?;
+        for (link, _) in all.iter().filter(|(_, found)| found.is_symlink()) {
+            let mut trees = self.earlier.iter().chain([&*own]);
+            let removed = match self.guarded(link) {
+                Some(at) if !trees.any(|tree| tree.explains(at, link)) => self.move_to_bin(at),
+                _ => fs::remove_file(link),
+            };
+            removed.doing("remove", link)?;
+        }
+        Ok(())
+    }
+
+    fn move_to_bin(&self, subpath: &Path) -> io::Result<()> {
+        let slot = self.operation().slot(&self.out.join(subpath), None)?;
+        displace(&self.part.join(subpath), &slot, None)
     }
 
     /// Returns the path below the `.part` of a file that a user may have written.

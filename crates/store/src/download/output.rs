@@ -33,7 +33,6 @@ use super::names::{ListingCache, list, may_be_changed, part_path};
 use super::open_file::{OpenFile, WriteOutcome};
 use super::part;
 use super::single_block::SingleBlockFile;
-use super::stale::remove_symlinks;
 use super::watch::Watch;
 use crate::disk::Root;
 use crate::disk::index::Op;
@@ -219,7 +218,7 @@ impl Output {
         }
         store.forget_downloads(others)?;
         if resumed {
-            remove_symlinks(&output.part)?;
+            output.guard.discard_links()?;
             return Ok(output);
         }
         if recorded {
@@ -251,7 +250,7 @@ impl Output {
         self.resumed = self.part.symlink_metadata().is_ok();
         self.has_identity = self.resumed;
         if self.resumed {
-            remove_symlinks(&self.part)?;
+            self.guard.discard_links()?;
         }
         let files = std::mem::take(&mut self.files).into_iter();
         self.pending_ops

@@ -12,7 +12,7 @@ use super::names::{canonical, list};
 use super::output::Output;
 use crate::StorageError;
 use crate::error::IoContext;
-use crate::paths::{leaves, under};
+use crate::paths::under;
 
 impl Output {
     /// Removes a file in the `.part` where the content has a directory, or vice versa.
@@ -60,14 +60,4 @@ impl Output {
         }
         Ok(())
     }
-}
-
-/// Removes all symbolic links in the tree at `path`, without following any.
-pub(super) fn remove_symlinks(path: &Path) -> Result<(), StorageError> {
-    for (path, found) in leaves(path).doing("list", path)? {
-        if found.is_symlink() {
-            fs::remove_file(&path).doing("remove", &path)?;
-        }
-    }
-    Ok(())
 }

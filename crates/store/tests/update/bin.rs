@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::ops::ControlFlow;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -259,4 +259,28 @@ fn a_bin_is_neither_shared_nor_delivered() {
     assert_eq!(term.update(root).left_out.len(), 1);
     term.download(root);
     assert_eq!(term.out.read_dir().unwrap().count(), 1);
+}
+
+#[test]
+fn only_the_users_links_in_an_unfinished_download_go_to_the_bin() {
+    for resumes in [true, false] {
+        let term = Term::new();
+        write(&term.sender(), "a", "a");
+        symlink("a", term.sender().join("theirs")).unwrap();
+        let root = term.publish();
+        let download = term.world.begin(root).unwrap();
+        download.fill(&term.world.source).unwrap();
+        for name in ["mine", "theirs"] {
+            symlink("a", term.world.part().join(name)).unwrap();
+        }
+        if resumes {
+            drop(download);
+            term.download(root);
+            assert_eq!(Bin::of(&term.out).size().0, 1);
+        } else {
+            download.abandon().unwrap();
+        }
+        term.undo().unwrap();
+        assert_eq!(term.out.join("mine").read_link().unwrap(), Path::new("a"));
+    }
 }
