@@ -266,6 +266,35 @@ fn a_new_mode_arrives_unless_the_receiver_has_edited_the_file() {
 }
 
 #[test]
+fn a_replaced_file_keeps_the_permissions_that_the_sender_has_not_changed() {
+    // The sender's first mode, the receiver's, the sender's second, and the result.
+    for (modes, overwrites) in [
+        ([0o644, 0o600, 0o644, 0o600], false),
+        ([0o644, 0o755, 0o644, 0o755], false),
+        ([0o644, 0o600, 0o755, 0o700], false),
+        ([0o755, 0o750, 0o644, 0o640], false),
+        ([0o644, 0o664, 0o600, 0o600], false),
+        ([0o644, 0o600, 0o755, 0o700], true),
+    ] {
+        let term = Term::new();
+        let set = |root: &Path, content: &str, mode: u32| {
+            write(root, "a", content);
+            fs::set_permissions(root.join("a"), PermissionsExt::from_mode(mode)).unwrap();
+        };
+        set(&term.sender(), "old", modes[0]);
+        term.download(term.publish());
+        set(&term.out, "old", modes[1]);
+        set(&term.sender(), "new", modes[2]);
+        match overwrites {
+            true => term.download(term.publish()),
+            false => drop(term.update(term.publish())),
+        }
+        let mode = term.out.join("a").metadata().unwrap().mode() & 0o777;
+        assert_eq!((text(&term.out, "a").as_str(), mode), ("new", modes[3]));
+    }
+}
+
+#[test]
 fn a_folder_that_was_emptied_is_filled_again_and_a_deleted_one_is_forgotten() {
     let term = Term::new();
     write(&term.sender(), "one", "1");

@@ -14,6 +14,8 @@ use crate::platform::open_no_follow;
 /// The permission bits accepted from untrusted content: no setuid, setgid or sticky bit.
 #[cfg(unix)]
 const PERMISSIONS: u32 = 0o777;
+/// The mode of a file that was shared without one.
+const ORDINARY: u32 = 0o644;
 
 /// The metadata of the directories that were shared with any.
 #[derive(Debug, Default)]
@@ -97,6 +99,47 @@ pub(super) fn apply_metadata(metadata: &Metadata, file: &File) -> bool {
         return mode & 0o111 == 0 || is_executable(file);
     }
     true
+}
+
+/// Gives the file `new` the permissions of the file `old` that it replaces, except for those that
+/// the sender has changed between the two `versions`.
+pub(crate) fn merge_mode(old: &Path, new: &Path, versions: [Metadata; 2]) {
+    let [before, after] = versions.map(|it| it.mode.unwrap_or(ORDINARY));
+    let changed = before ^ after;
+    combine_modes(old, new, |old, new| {
+        let merged = old & !changed | new & changed;
+        // Whoever may not read the file gets no other access either.
+        let readers = merged & 0o444;
+        merged & (readers | readers >> 1 | readers >> 2)
+    });
+}
+
+/// Makes the file `new` no more accessible to other users than the file `old` that it overwrites.
+pub(super) fn keep_restrictions(old: &Path, new: &Path) {
+    combine_modes(old, new, |old, new| {
+        new & (0o700 | old | (old & 0o044) >> 2)
+    });
+}
+
+/// Sets the mode of `new` from the modes of `old` and `new`, if both are regular files.
+fn combine_modes(old: &Path, new: &Path, combine: impl Fn(u32, u32) -> u32) {
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::PermissionsExt;
+        let mode = |path: &Path| {
+            let found = path.symlink_metadata().ok().filter(|it| it.is_file())?;
+            Some(found.permissions().mode() & PERMISSIONS)
+        };
+        if let Some((old, current)) = mode(old).zip(mode(new)) {
+            let wanted = combine(old, current) | 0o400;
+            if wanted != current {
+                // Errors are ignored: the file system may have no modes.
+                let _ = std::fs::set_permissions(new, PermissionsExt::from_mode(wanted));
+            }
+        }
+    }
+    #[cfg(not(unix))]
+    let _ = (old, new, combine);
 }
 
 /// Masks the author's `mode` with the user's umask, inferred from the new file's mode `current`;

@@ -14,11 +14,13 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use super::attributes::keep_restrictions;
 use super::left_out::{LeftOut, Reason};
 use super::names::{list, part_path};
 use super::output::{ExistingEntry, Location, OutFile, Output};
 use super::plan::Symlink;
 use super::{DownloadError, Fingerprint};
+use crate::access::Access;
 use crate::disk::index::Op;
 use crate::disk::record::FileRecord;
 use crate::error::IoContext;
@@ -70,6 +72,7 @@ impl Output {
         if self.overwrite {
             let files = self.files.iter().map(|file| &file.path);
             self.guard.operation().check_room(files)?;
+            self.restrict_replacements();
         }
         match self.existing_entry {
             ExistingEntry::Nothing => self.rename()?,
@@ -114,6 +117,17 @@ impl Output {
             ops.push(Op::File(file.id, record));
         }
         Ok(ops)
+    }
+
+    /// Keeps an overwrite from opening a private file to other users.
+    fn restrict_replacements(&mut self) {
+        for file in self.files.iter_mut().filter(|file| file.is_in_part()) {
+            let (old, new) = (under(&self.out, &file.path), under(&self.part, &file.path));
+            if let Some(fingerprint) = file.fingerprint.as_mut().filter(|_| old.is_file()) {
+                keep_restrictions(&old, &new);
+                fingerprint.access = Access::at(&new);
+            }
+        }
     }
 
     /// Returns the bytes of all files that are not left out.

@@ -12,12 +12,12 @@ use super::plan::{Update, UpdateError};
 use super::record::is_within;
 use super::repositories::{is_git_index, repository_of};
 use super::scan::{KnownContent, matches_entry};
-use crate::download::{LeftOut, Reason, part_path};
+use crate::download::{LeftOut, Reason, merge_mode, part_path};
 use crate::error::IoContext;
 use crate::paths::{exists, is_directory, is_reachable, under, with_suffix};
 use crate::platform::{sync_directory, sync_disk};
-use crate::tree::{Entry, Kind};
-use crate::{Download, StorageError, private};
+use crate::tree::{Entry, Kind, Nodes};
+use crate::{Download, Metadata, StorageError, private};
 
 /// The label added to the name of a receiver's entry that is renamed in a conflict.
 const CONFLICT_LABEL: &str = "your version";
@@ -201,7 +201,14 @@ impl Update {
                 let from = under(&self.staging.output(), subpath);
                 from.symlink_metadata()?;
                 let change = self.make_way(subpath)?.unwrap_or(Change::Added);
-                self.operation.put(&from, &under(&self.out, subpath))?;
+                let to = under(&self.out, subpath);
+                if change == Change::Replaced {
+                    let old = self.record.entries.get(subpath);
+                    let before = old.map(|old| metadata(&self.record.nodes, old));
+                    let after = metadata(&self.tree.nodes, &entry);
+                    merge_mode(&to, &from, [before.unwrap_or_default(), after]);
+                }
+                self.operation.put(&from, &to)?;
                 self.changes.insert(subpath.to_owned(), change);
                 // A new mode or time does not make the user's content the sender's.
                 if self
@@ -347,6 +354,12 @@ impl Update {
         self.left_out.insert(subpath.to_owned(), why);
         Ok(())
     }
+}
+
+/// Returns the metadata with which `entry` was shared, as far as `nodes` have it.
+fn metadata(nodes: &Nodes, entry: &Entry) -> Metadata {
+    let node = nodes.get(&entry.cid);
+    node.map_or_else(Metadata::default, |it| Metadata::of_block(&entry.cid, it))
 }
 
 /// Makes the renames at `subpaths` durable. If a crash lost them but kept the record, the next
