@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
+mod copies;
 mod keeping;
 mod swarm;
 mod transfers;

@@ -195,7 +195,6 @@ class Classroom:
         with self.machines[user].open() as handle:
             handle.unshare(path)
         if publisher := self.publishers.get(user):
-            publisher.patterns.pop(folder, None)
             publisher.published = [it for it in publisher.published if it.share.path != str(path)]
         else:
             self.copies[user, folder].kept = None

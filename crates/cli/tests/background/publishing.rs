@@ -23,7 +23,7 @@ fn publish_to(teacher: &Home, pupil: &Home) -> (Running, Value) {
 }
 
 #[test]
-fn patterns_last_until_they_are_dropped_or_the_folder_is_unshared() {
+fn patterns_last_until_they_are_dropped() {
     let teacher = Home::new();
     teacher.write("course/sheet", "1");
     teacher.write("course/solutions/sheet", "22");
@@ -47,19 +47,16 @@ fn patterns_last_until_they_are_dropped_or_the_folder_is_unshared() {
     check(&["course", "--exclude", "!*"], 3, "");
     check(&["course"], 3, "");
     check(&excluding, 1, "");
-    let ended = teacher.run(&["unshare", "course"]).fine();
-    assert!(ended.err.contains("forgotten (/solutions/)"), "{ended:#?}");
-    check(&["course"], 3, "");
-    let ended = teacher.run(&["unshare", "course"]).fine();
-    assert!(!ended.err.contains("forgotten"), "{ended:#?}");
+    teacher.run(&["unshare", "course"]).fine();
+    check(&["course"], 1, "patterns (/solutions/)");
 }
 
 #[test]
-fn patterns_apply_to_folders_above_and_below_and_are_named_when_they_are_forgotten() {
+fn patterns_apply_to_folders_above_and_below() {
     let teacher = Home::new();
     teacher.write("term/course/week/a.sol", "1");
     teacher.write("term/course2/sheet", "22");
-    let daemon = node(&teacher, &[]);
+    let _daemon = node(&teacher, &[]);
     share(&teacher, &["term/course", "--exclude", "*.sol"]).fine();
     for (arguments, inherits, bytes) in [
         (&["term/course/week"][..], true, 0),
@@ -77,10 +74,6 @@ fn patterns_apply_to_folders_above_and_below_and_are_named_when_they_are_forgott
         );
         assert_eq!(shared.json()["bytes"], bytes, "{shared:#?}");
     }
-    daemon.kill();
-    let ended = teacher.run(&["unshare", "term/course"]).fine();
-    assert!(ended.err.contains("course are forgotten (*.sol)"));
-    assert!(!ended.err.contains("term are forgotten"), "{ended:#?}");
 }
 
 #[test]

@@ -16,7 +16,6 @@ use crate::repair::passes::{OnRepair, repair};
 use crate::report::Emit;
 use crate::requests::Request;
 use crate::saved::warn_if_unreadable;
-use crate::share::excludes::Excludes;
 use crate::share::plan::explain_old_daemon;
 use crate::stores::Stores;
 use crate::stores::entry::Entry;
@@ -179,16 +178,10 @@ impl Files {
         what: &[PathBuf],
         emit: Emit<'_, Entry>,
     ) -> Result<(), Error> {
-        let excludes = Excludes::read(&self.dir);
         // An unfinished download may hold files of the user's.
         let watch = |path: &PathBuf| BinWatch::new(Bin::of(path), &self.dir.reporter);
         let _watches = Vec::from_iter(what.iter().map(watch));
-        let removed = remove(&self.dir, from, what, emit);
-        // Warn even after a failure, because some shares may have been removed before it.
-        if let Ok(before) = excludes {
-            before.warn_of_forgotten(&self.dir);
-        }
-        removed
+        remove(&self.dir, from, what, emit)
     }
 
     /// As [`Files::verify`].

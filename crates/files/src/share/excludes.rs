@@ -1,4 +1,4 @@
-//! The exclude patterns of a shared folder, which persist until it is unshared. Otherwise, a single
+//! The exclude patterns of a folder, which persist until the user lifts them. Otherwise, a single
 //! command without them would disclose the files that they kept private.
 //!
 //! A mistaken pattern discloses them too, so the patterns are checked before anything is served.
@@ -37,7 +37,7 @@ pub(crate) struct Excludes(Contents);
 
 impl Excludes {
     /// Reads the patterns that are saved in `dir`. It blocks.
-    pub(crate) fn read(dir: &DataDir) -> Result<Self, Error> {
+    fn read(dir: &DataDir) -> Result<Self, Error> {
         Ok(Self(match dir.path().is_dir() {
             true => Saved::new(dir.path()).read()?,
             false => Contents::default(),
@@ -107,22 +107,6 @@ impl Excludes {
             ));
         }
         Ok(merge(&[saved, &moved].concat(), given))
-    }
-
-    /// Warns of the patterns that `dir` no longer has. It blocks.
-    pub(crate) fn warn_of_forgotten(&self, dir: &DataDir) {
-        // Nothing is removed from a file that cannot be read.
-        let Ok(now) = Self::read(dir) else { return };
-        for (folder, patterns) in &self.0.excludes {
-            if now.0.excludes.iter().all(|(kept, _)| kept != folder) {
-                dir.reporter.warn(format_args!(
-                    "the patterns of {} are forgotten ({}): repeat them with --exclude if you \
-                     share it again",
-                    name(&folder.path()),
-                    one_line(patterns.join(", "))
-                ));
-            }
-        }
     }
 
     /// Returns the saved patterns of the folder at `path`, which may have been renamed since.

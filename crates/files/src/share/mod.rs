@@ -1,6 +1,6 @@
 //! Sharing: the steps that a node performs. [`plan`] puts them in order.
 
-pub(crate) mod excludes;
+mod excludes;
 mod listing;
 mod moved;
 mod once;

@@ -11,7 +11,7 @@ use peerglass_store::update::is_staged_for;
 use peerglass_store::{DiskStore, DownloadError, StorageError, parse_cid};
 
 use super::entry::{Entry, EntryKind};
-use super::{Store, Stores, check_unambiguous, locate, merge, resolved};
+use super::{Store, Stores, check_unambiguous, locate, merge};
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::hint::Hint;
@@ -219,21 +219,7 @@ pub(crate) fn unshare(store: &DiskStore, saved: &Saved, what: &Path) -> Result<V
         let kept = Some(record.describe());
         gone.push(Entry { kept, ..entry });
     }
-    let removed = Collection::Shares.remove(Some(store), what);
-    if let Ok(roots) = store.roots() {
-        let is_shared = |folder: PathBuf| roots.iter().any(|it| resolved(&it.path) == folder);
-        // If this fails, stale patterns can only exclude more.
-        let _ = saved.edit_blocking(|it| {
-            it.excludes.retain(|(at, _)| is_shared(at.path()));
-            it.excluded.retain(|(entry, _)| {
-                it.excludes
-                    .iter()
-                    .any(|(at, _)| entry.path().starts_with(at.path()))
-            });
-            it.identities.retain(|(at, ..)| is_shared(at.path()));
-        });
-    }
-    match removed {
+    match Collection::Shares.remove(Some(store), what) {
         Err(why) if why.code() == Code::NotFound && !gone.is_empty() => Ok(gone),
         others => Ok([gone, others?].concat()),
     }
