@@ -17,7 +17,7 @@ use super::query::{Query, within};
 use super::redemption::{Redemption, RedemptionFile, id};
 use super::session::Session;
 use super::targets::{
-    copy_at_working_dir, is_earlier_download, sanitized_name, targets, unclaimed,
+    copy_at_working_dir, is_earlier_download, report_new_copy, sanitized_name, targets, unclaimed,
     warn_of_outer_copy, warn_of_renaming,
 };
 use crate::diagnosis::unreachable_entry_points;
@@ -299,6 +299,9 @@ impl Redeemed {
         if updates_one && !is_own_target {
             for destination in targets.iter().flatten() {
                 warn_of_outer_copy(dir, destination, reporter);
+                if let Some(out) = out {
+                    report_new_copy(out, destination, reporter);
+                }
             }
         }
         Ok((targets, is_own_target))

@@ -10,7 +10,7 @@ use peerglass_store::update::Records;
 
 use crate::error::{Code, Error};
 use crate::offer::Offer;
-use crate::output_paths::{is_folder, make_folder};
+use crate::output_paths::{is_folder, is_vacant, make_folder};
 use crate::report::Reporter;
 use crate::text::{count, name};
 
@@ -68,10 +68,10 @@ pub(super) fn is_earlier_download(dir: &Path, out: &Path, offer: &Offer) -> bool
     let records = Records::new(dir);
     let name = sanitized_name(offer);
     let inside = out.join(&name);
-    match records.has(out) {
-        true => !(records.has(&inside) && inside.exists()),
-        false => out.ends_with(name) && !inside.exists(),
+    if records.recognizes(&inside) {
+        return false;
     }
+    out.ends_with(name) && !inside.exists() || records.has(out) || records.recognizes(out)
 }
 
 /// Returns the working directory if it is an earlier download of `offer`, and therefore the default
@@ -96,6 +96,19 @@ pub(super) fn warn_of_outer_copy(dir: &Path, destination: &Path, reporter: &Repo
         "the update goes to {inner}, but {outer} is an earlier download too: to update that one, \
          move the inner one away and name the outer one with -o"
     ));
+}
+
+/// Says so if an update finds no earlier download in the occupied folder `out`. That may be a
+/// duplicate of one, but its names prove nothing, because the sender chooses those of the offer.
+pub(super) fn report_new_copy(out: &Path, destination: &Path, reporter: &Reporter) {
+    if !destination.exists() && !is_vacant(out) {
+        reporter.info(format_args!(
+            "{} is not known as an earlier download, so a new copy goes to {}: to update the \
+             folder itself, use the ticket instead of the code",
+            name(out),
+            name(destination)
+        ));
+    }
 }
 
 /// Returns `destination`, or a numbered name beside it if an earlier offer occupies it. This checks

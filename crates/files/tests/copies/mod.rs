@@ -2,9 +2,9 @@
 
 use std::fs;
 
-use peerglass_files::{Files, ShareOptions};
+use peerglass_files::{Files, GetOptions, ShareOptions};
 
-use crate::{World, loopback};
+use crate::{World, joining, loopback};
 
 /// Returns a sender with the folder `course`.
 async fn teacher(world: &World) -> Files {
@@ -27,5 +27,32 @@ async fn an_exclusion_outlasts_its_share_until_it_is_lifted() {
         let share = anna.share_with(world.path("course"), options).await;
         assert_eq!(share.unwrap().bytes, bytes);
         anna.unshare(world.path("course")).await.unwrap();
+    }
+}
+
+async fn code(world: &World, anna: &Files) -> String {
+    let share = anna.share_with(world.path("course"), ShareOptions::new().code(true));
+    share.await.unwrap().code.unwrap()
+}
+
+#[tokio::test]
+async fn a_code_updates_a_renamed_copy_but_no_folder_that_only_looks_like_one() {
+    let world = World::new();
+    let anna = teacher(&world).await;
+    let ben = world.open("ben", joining(&anna).await).await;
+    let first = code(&world, &anna).await;
+    ben.get(&first, world.path("copy")).await.unwrap();
+    fs::rename(world.path("copy"), world.path("renamed")).unwrap();
+    fs::create_dir(world.path("alike")).unwrap();
+    fs::write(world.path("alike/exam"), "22").unwrap();
+    fs::write(world.path("course/sheet"), "new").unwrap();
+    let second = code(&world, &anna).await;
+    for (out, sheet) in [
+        ("renamed", "renamed/sheet"),
+        ("alike", "alike/course/sheet"),
+    ] {
+        let update = ben.get_with(&second, world.path(out), GetOptions::new().update(true));
+        update.await.unwrap();
+        assert_eq!(fs::read_to_string(world.path(sheet)).unwrap(), "new");
     }
 }

@@ -10,7 +10,7 @@
 //!   6  inner node       5  file      1: path; 2: fingerprint; 6: pieces
 //!      1: CID; 2: bytes 7  original  1: path
 //!                       8  history   1: sender; 2: folder; 3: the CID that was undone;
-//!                                    4: published name
+//!                                    4: published name; 5: identity of the destination
 //!                       9  leftover  as an entry
 //! ```
 
@@ -35,6 +35,7 @@ use crate::error::IoContext;
 use crate::fields::{Fields, path_bytes, path_from};
 use crate::own::RECORDS;
 use crate::paths::{under, with_resolved_parent};
+use crate::platform::lasting_identity;
 use crate::tree::{Entry, Filter, Kind, Nodes, Piece, Tree, Walk};
 use crate::{Cid, HashKind, StorageError, cid_from_bytes, private};
 
@@ -53,6 +54,8 @@ pub struct Record {
     pub(super) file: PathBuf,
     /// The destination, with symbolic links in its ancestors resolved.
     pub(super) destination: PathBuf,
+    /// What identifies the destination after it was renamed.
+    pub(super) identity: Option<Vec<u8>>,
     /// The version that was delivered last.
     pub(super) root: Option<Cid>,
     /// The source of that version.
@@ -87,6 +90,13 @@ impl Records {
         self.empty(out).file.exists()
     }
 
+    /// Returns whether `out` is a download, even one that was renamed or moved on its disk.
+    #[must_use]
+    pub fn recognizes(&self, out: &Path) -> bool {
+        let is_known = |id: Vec<u8>| self.all().any(|it| it.identity.as_ref() == Some(&id));
+        out.exists() && (self.has(out) || lasting_identity(out).is_some_and(is_known))
+    }
+
     /// Returns the record of `out`. One that is missing, damaged or of a later version is empty,
     /// which makes an update keep every file.
     #[must_use]
@@ -113,9 +123,8 @@ impl Records {
             error.is_some_and(|it| it.kind() == ErrorKind::NotFound)
                 && path.parent().is_some_and(Path::is_dir)
         };
-        let files = fs::read_dir(&self.0).into_iter().flatten().flatten();
         let mut bins = Vec::new();
-        for record in files.filter_map(|file| Record::read(file.path())) {
+        for record in self.all() {
             let bin = Bin::of(&record.destination);
             expire(&bin, now);
             if bin.size().0 > 0 {
@@ -126,6 +135,11 @@ impl Records {
             }
         }
         bins
+    }
+
+    fn all(&self) -> impl Iterator<Item = Record> {
+        let files = fs::read_dir(&self.0).into_iter().flatten().flatten();
+        files.filter_map(|file| Record::read(file.path()))
     }
 
     fn empty(&self, out: &Path) -> Record {
@@ -243,6 +257,7 @@ impl Record {
         self.originals
             .retain(|path| self.entries.contains_key(path) || self.leftovers.contains_key(path));
         self.root = Some(tree.root);
+        self.identity = lasting_identity(&self.destination);
         self.nodes = Arc::new(tree.nodes.clone());
         self.save()
     }
@@ -303,6 +318,9 @@ impl Record {
         }
         if let Some(name) = &self.origin.name {
             put_bytes_field(&mut out, 4, name.as_bytes());
+        }
+        if let Some(identity) = &self.identity {
+            put_bytes_field(&mut out, 5, identity);
         }
         out
     }
@@ -366,6 +384,7 @@ impl Record {
             6 => drop(nodes.insert(fields.cid(1)?, Bytes::copy_from_slice(fields.bytes(2)?))),
             7 => drop(self.originals.insert(path()?)),
             8 => {
+                self.identity = fields.bytes(5).map(<[u8]>::to_vec);
                 self.origin.sender = fields.bytes(1).map(<[u8]>::to_vec);
                 (self.origin.folder, self.undone) = (fields.varint(2), fields.cid(3));
                 self.origin.name = fields.bytes(4).map(|it| String::from_utf8_lossy(it).into());
