@@ -27,6 +27,8 @@ pub(crate) const RECORDS: &str = "download-records";
 pub(crate) const BIN: &str = ".peerglass-bin";
 /// The suffix of the directory into which an update downloads.
 pub(crate) const STAGING: &str = ".peerglass-update";
+/// The `.part` of a download whose output is a whole disk, inside that disk.
+pub(crate) const INNER_PART: &str = ".peerglass-download.part";
 /// The prefix of the directories with blocks whose index was lost.
 pub(crate) const LOST: &str = "blocks.lost-";
 /// A data directory has at least one of these next to its index.
@@ -60,10 +62,15 @@ pub(crate) const MAX_KEY: u64 = 8192;
 /// The prefix of an invitation to a closed group. Its secret follows, as 64 digits.
 pub const INVITATION: &str = "peerglass-invitation-1 ";
 
-/// Returns whether `name` is that of a bin, which is never shared or delivered.
+/// Returns whether `name` is that of a bin.
 #[must_use]
 pub fn is_bin(name: &[u8]) -> bool {
     name.starts_with(b".") && name.ends_with(BIN.as_bytes())
+}
+
+/// Returns whether an entry of this `name` is never shared or delivered.
+pub(crate) fn is_reserved(name: &[u8]) -> bool {
+    is_bin(name) || name == INNER_PART.as_bytes()
 }
 
 /// Returns whether `out` is the output of an update's download.
@@ -126,7 +133,7 @@ pub(crate) fn belongs_to_a_node(path: &Path) -> bool {
     }
     let mut below = path.as_path();
     while let (Some(directory), Some(name)) = (below.parent(), below.file_name()) {
-        if name.to_str().is_some_and(is_reserved) && is_data_directory(directory) {
+        if name.to_str().is_some_and(is_nodes_entry) && is_data_directory(directory) {
             return true;
         }
         below = directory;
@@ -135,7 +142,7 @@ pub(crate) fn belongs_to_a_node(path: &Path) -> bool {
 }
 
 /// Whether Peerglass uses `name` for an entry of a data directory. Such an entry is never shared.
-fn is_reserved(name: &str) -> bool {
+fn is_nodes_entry(name: &str) -> bool {
     FILES.contains(&name) || name.starts_with(private::TEMPORARY) || expected_in(name).is_some()
 }
 

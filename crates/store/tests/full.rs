@@ -125,3 +125,26 @@ fn a_download_that_fills_the_disk_resumes_when_there_is_room() {
     assert!(download.finish().unwrap().progress.found > 0);
     assert_eq!(std::fs::read(&out).unwrap(), bytes);
 }
+
+#[test]
+fn a_download_onto_a_mount_point_resumes_and_leaves_only_the_content() {
+    let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let Some(disk) = SmallDisk::new("1m") else {
+        return;
+    };
+    let world = World::new();
+    for (content, overwrite, entries) in [("old", false, 1), ("new", true, 2)] {
+        let root = world.directory(&[("a", world.import(content.as_bytes()))]);
+        let filled = || {
+            let download = Download::begin(&world.store, root, disk.path(), overwrite, 0).unwrap();
+            download.fill(&world.source).unwrap();
+            download
+        };
+        drop(filled());
+        assert_eq!(filled().finish().unwrap().left_out, []);
+        let found = std::fs::read_to_string(disk.path().join("a"));
+        assert_eq!(found.unwrap(), content);
+        // An overwrite adds the bin.
+        assert_eq!(disk.path().read_dir().unwrap().count(), entries);
+    }
+}

@@ -21,14 +21,19 @@ use std::path::{Path, PathBuf};
 
 use unicode_normalization::UnicodeNormalization;
 
-use crate::paths::with_suffix;
+use crate::own::INNER_PART;
+use crate::paths::{is_mount_point, with_suffix};
 
 /// The suffix of an unfinished download.
 const PART: &str = ".part";
 
-/// Returns `<output>.part`.
+/// Returns `<output>.part` for the absolute path `out`. A rename cannot leave its disk, so the
+/// `.part` of a mount point is inside it.
 pub(crate) fn part_path(out: &Path) -> PathBuf {
-    with_suffix(out, PART)
+    match is_mount_point(out) {
+        true => out.join(INNER_PART),
+        false => with_suffix(out, PART),
+    }
 }
 
 /// Returns whether a download to `later` would write to what a download to `earlier` has left in the

@@ -190,7 +190,7 @@ impl Output {
             .collect();
         let mut output = Self {
             guard: Arc::new(Guard::new(store, &record, &others)),
-            disk: out.parent().and_then(|parent| File::open(parent).ok()),
+            disk: part.parent().and_then(|parent| File::open(parent).ok()),
             out,
             part,
             overwrite,

@@ -26,7 +26,7 @@ use crate::Cid;
 use crate::export::MAX_LEVELS;
 use crate::hamt::Shard;
 use crate::import::MAX_DEPTH;
-use crate::own::is_bin;
+use crate::own::is_reserved;
 use crate::platform::names::{component, is_storable};
 use crate::unixfs::{Chunk, Entry, Node};
 
@@ -497,7 +497,7 @@ impl Plan {
             if (self.only.as_ref()).is_some_and(|only| !only.paths.contains(&path)) {
                 continue;
             }
-            if !is_storable(&name) || is_bin(name.as_encoded_bytes()) {
+            if !is_storable(&name) || is_reserved(name.as_encoded_bytes()) {
                 self.unstorable.push(path.clone());
             }
             if sharded && !self.sharded.insert(path.clone().into()) {

@@ -175,7 +175,7 @@ fn children(path: &Path) -> io::Result<Vec<Child>> {
             kind: entry.file_type().map_err(|error| Why::of(&error)),
         });
     }
-    children.retain(|child| !own::is_bin(&child.name));
+    children.retain(|child| !own::is_reserved(&child.name));
     children.sort_unstable_by(|a, b| a.name.cmp(&b.name));
     Ok(children)
 }

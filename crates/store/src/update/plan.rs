@@ -19,7 +19,7 @@ use crate::displace::{Bin, Operation};
 use crate::download::plan::Selection;
 use crate::download::{ListingCache, Reason, Scope, canonical, is_same_entry, part_path};
 use crate::error::IoContext;
-use crate::own::is_bin;
+use crate::own::is_reserved;
 use crate::paths::{is_reachable, under};
 use crate::platform::names::is_storable;
 use crate::tree::Tree;
@@ -289,7 +289,7 @@ impl Update {
         if is_staging
             || subpath
                 .file_name()
-                .is_some_and(|name| !is_storable(name) || is_bin(name.as_encoded_bytes()))
+                .is_some_and(|name| !is_storable(name) || is_reserved(name.as_encoded_bytes()))
         {
             return Some(Reason::Name);
         }

@@ -80,7 +80,7 @@ impl Scan {
             let path = under(out, &subpath);
             let name = subpath.file_name().unwrap_or_default();
             let entry = match path.symlink_metadata() {
-                _ if path == ignored || own::is_bin(name.as_encoded_bytes()) => continue,
+                _ if path == ignored || own::is_reserved(name.as_encoded_bytes()) => continue,
                 Ok(stat) if stat.is_dir() && own::is_data_directory(&path) => Found::Directory,
                 Ok(stat) if stat.is_dir() => {
                     let entries = fs::read_dir(&path).into_iter().flatten().flatten();
