@@ -260,6 +260,10 @@ fn copy_out(
     let bin = Bin::of(&out);
     let mark = bin.mark();
     let retrieved = store.retrieve(&cid, &out, overwrite, unix_seconds());
+    if bin.mark() != mark {
+        // The bin works without this, and the user is told where it is.
+        let _ = Records::new(store.dir()).add_bin(&bin);
+    }
     let retrieved = retrieved.map_err(|why| {
         if let ParityError::Download(DownloadError::OutputExists(path)) = &why {
             let why = output_exists(path, is_directory, overwrite);

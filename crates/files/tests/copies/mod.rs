@@ -56,3 +56,16 @@ async fn a_code_updates_a_renamed_copy_but_no_folder_that_only_looks_like_one() 
         assert_eq!(fs::read_to_string(world.path(sheet)).unwrap(), "new");
     }
 }
+
+#[tokio::test]
+async fn clean_lists_the_bin_of_a_retrieved_copy() {
+    let world = World::new();
+    let anna = teacher(&world).await;
+    let stored = anna.store(world.path("course"), None).await.unwrap();
+    fs::write(world.path("course/sheet"), "mine").unwrap();
+    let options = GetOptions::new().overwrite(true);
+    let retrieved = anna.retrieve(&stored.cid, world.path("course"), options);
+    retrieved.await.unwrap();
+    let bins = anna.clean().await.unwrap().bins;
+    assert_eq!(Vec::from_iter(bins.iter().map(|it| it.bytes)), [4]);
+}

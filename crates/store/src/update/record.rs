@@ -42,6 +42,8 @@ use crate::{Cid, HashKind, StorageError, cid_from_bytes, private};
 /// The format and its version.
 const HEADER: &[u8] = b"peerglass-download-record 1\n";
 const CHECKSUM_BYTES: usize = 32;
+/// The extension of an empty record that only locates a bin.
+const BIN_ONLY: &str = "bin";
 
 /// The records of a data directory.
 #[derive(Clone, Debug)]
@@ -114,6 +116,13 @@ impl Records {
         })
     }
 
+    /// Makes `bin` known to [`Records::prune`], although its copy may be no download.
+    pub fn add_bin(&self, bin: &Bin) -> Result<(), StorageError> {
+        let mut record = self.empty(bin.copy());
+        record.file.set_extension(BIN_ONLY);
+        record.save()
+    }
+
     /// Expires the bins of all destinations at the time `now`, and returns those that still hold
     /// files. Removes the other records of destinations that were deleted. A destination on an
     /// unmounted disk usually has no parent directory either, and keeps its record.
@@ -123,18 +132,18 @@ impl Records {
             error.is_some_and(|it| it.kind() == ErrorKind::NotFound)
                 && path.parent().is_some_and(Path::is_dir)
         };
-        let mut bins = Vec::new();
+        let mut bins = BTreeMap::new();
         for record in self.all() {
             let bin = Bin::of(&record.destination);
             expire(&bin, now);
             if bin.size().0 > 0 {
-                bins.push(bin);
+                bins.insert(record.destination, bin);
             } else if is_gone(&record.destination) {
                 // A leftover is harmless.
                 let _ = fs::remove_file(record.file);
             }
         }
-        bins
+        bins.into_values().collect()
     }
 
     fn all(&self) -> impl Iterator<Item = Record> {
