@@ -80,6 +80,11 @@ impl Error {
         }
     }
 
+    /// Returns whether the daemon has chosen not to apply a version.
+    pub(crate) fn is_held(&self) -> bool {
+        self.source.is::<Held>()
+    }
+
     pub(crate) fn code(&self) -> Code {
         self.code
     }
@@ -117,6 +122,11 @@ impl StdError for Error {}
 #[derive(Debug, thiserror::Error)]
 #[error("the handle is closed: open it again")]
 pub(crate) struct Closed;
+
+/// The reason why the daemon holds a version.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct Held(pub(crate) String);
 
 #[doc(hidden)]
 impl From<RecordedError> for Error {

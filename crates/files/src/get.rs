@@ -336,6 +336,8 @@ impl Fetcher<'_> {
             let outcome = match &fetched {
                 Ok(it) if it.left_out.is_empty() => job.success,
                 Ok(_) => Outcome::Partial,
+                // Declining a code could end a share that the user may still want.
+                Err(why) if why.is_held() && job.claim.is_none() => Outcome::Declined,
                 Err(_) => Outcome::Failed,
             };
             let mut replying = Box::pin(finish(reporting, outcome));

@@ -5,7 +5,7 @@ use std::path::Path;
 use peerglass_core::internal::escape::word;
 use peerglass_store::update::Doubt;
 
-use crate::error::{Code, Error};
+use crate::error::{Code, Error, Held};
 use crate::report::Reporter;
 use crate::text::{count, name};
 
@@ -37,7 +37,7 @@ pub(super) fn raise(
         return Err(Error::new(
             Code::Failed,
             format!("update {}", name(out)),
-            why,
+            Held(why),
         ));
     }
     reporter.warn(format_args!(

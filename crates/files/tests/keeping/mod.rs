@@ -4,7 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use peerglass_files::{
-    ErrorKind, Files, GetOptions, Kept, KeptState, Options, Share, ShareOptions,
+    ErrorKind, Files, GetOptions, Kept, KeptState, Options, Share, ShareOptions, TransferState,
 };
 
 use crate::{World, joining, loopback};
@@ -296,4 +296,23 @@ async fn files_that_a_ticket_lacks_are_removed_only_by_a_version_of_their_name()
     let next = next.await.unwrap();
     wait_until(&ben, |all| has(&all[0], &next)).await;
     assert!(!world.path("copy/plan").exists());
+}
+
+#[tokio::test]
+async fn the_sender_sees_a_held_version_as_declined() {
+    let world = World::new();
+    let (anna, ben) = class(&world).await;
+    fs::remove_file(world.path("course/plan")).unwrap();
+    let empty = anna.share_with(world.path("course"), ShareOptions::new().publish(true));
+    empty.await.unwrap();
+    wait_until(&ben, |all| all[0].problem.is_some()).await;
+    // Each further attempt shows as fetching for a moment.
+    for _ in 0..1800 {
+        let all = anna.status().await.unwrap().transfers;
+        if all.iter().any(|it| it.state == TransferState::Declined) {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    panic!("{:#?}", anna.status().await.unwrap().transfers);
 }
