@@ -96,6 +96,13 @@ impl Fetcher<'_> {
                 return Err(Error::new(Code::Usage, "get a text", why));
             }
         }
+        if std::mem::replace(&mut redeemed.redemption.begun, true) {
+            let reporter = &self.dir.reporter;
+            reporter.info(format_args!("resuming the download of {code}"));
+        } else {
+            // Only that message depends on it.
+            let _ = redeemed.state_file.write(&redeemed.redemption);
+        }
         redeemed.fetch(self, path, out, emit).await
     }
 }
@@ -113,7 +120,6 @@ impl Redeemed {
         let redemption = match state_file.read() {
             Some(redemption) => {
                 let reporter = &fetcher.dir.reporter;
-                reporter.info(format_args!("resuming the download of {code}"));
                 if redemption.answered && !redemption.ended {
                     reporter.info(
                         "you have already received or declined it: if the sender used --once, the \

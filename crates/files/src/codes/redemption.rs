@@ -32,6 +32,9 @@ pub(super) struct Redemption {
     pub(super) offers: Vec<Offer>,
     /// Whether the user has confirmed the download.
     pub(super) agreed: bool,
+    /// Whether a download has begun. Listing the files also redeems a code.
+    #[serde(default)]
+    pub(super) begun: bool,
     /// For a code with one offer, the last output path that was the target itself, and not a
     /// directory to put the offer into.
     #[serde(default)]

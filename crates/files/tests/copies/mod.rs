@@ -1,6 +1,7 @@
 //! What one command remembers about a folder for the next.
 
 use std::fs;
+use std::sync::mpsc;
 
 use peerglass_files::{Files, GetOptions, ShareOptions};
 
@@ -68,4 +69,21 @@ async fn clean_lists_the_bin_of_a_retrieved_copy() {
     retrieved.await.unwrap();
     let bins = anna.clean().await.unwrap().bins;
     assert_eq!(Vec::from_iter(bins.iter().map(|it| it.bytes)), [4]);
+}
+
+#[tokio::test]
+async fn a_listing_is_no_download_to_resume() {
+    let world = World::new();
+    let anna = teacher(&world).await;
+    let (sender, messages) = mpsc::channel();
+    let options = joining(&anna).await;
+    let options = options.on_message(move |it| drop(sender.send(format!("{it:?}"))));
+    let ben = world.open("ben", options).await;
+    let code = code(&world, &anna).await;
+    for expected in [0, 1] {
+        ben.contents(&code, &[]).await.unwrap();
+        ben.get(&code, world.path("copy")).await.unwrap();
+        let resumed = messages.try_iter().filter(|it| it.contains("resuming"));
+        assert_eq!(resumed.count(), expected);
+    }
 }

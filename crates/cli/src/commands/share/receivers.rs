@@ -218,8 +218,8 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
         TransferState::Waiting | TransferState::Declined => what,
         TransferState::Received | TransferState::Downloaded => format!("{what}, {total}{own}"),
         TransferState::Unconfirmed => format!(
-            "{done} sent; earlier releases, other IPFS programs, and fetches by CID or by another \
-             peer's ticket send no receipt"
+            "{done} sent; listings, earlier releases, other IPFS programs, and fetches by CID or \
+             by another peer's ticket send no receipt"
         ),
         _ => format!("{what}, {done} of {total}{own}"),
     };
