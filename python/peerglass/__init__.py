@@ -22,6 +22,7 @@ from peerglass import _features, _guesses, _moved, _platform, history
 from peerglass._live_peers import LivePeer
 from peerglass._native import Context, Peer, PeerglassError, __version__
 from peerglass._outcome import Call
+from peerglass._records.own_classes import originals as _note_originals
 from peerglass._secrets import redact_errors as _redact_errors
 from peerglass.bittorrent import BitTorrent
 from peerglass.discovery import Discovery, Holders
@@ -97,6 +98,7 @@ if _platform.WINDOWS:
     _platform.spell_out(_sys.stdout)
 
 _redact_errors()
+_note_originals()
 _sys.meta_path.append(_moved.Importer())
 
 __all__ = [

@@ -28,6 +28,11 @@ _TURNS: dict[int, threading.RLock] = {}
 """The lock by which threads take turns at the RNGs, by process: a fork may inherit a held one."""
 
 
+def turn_lock() -> threading.RLock:
+    """Returns the lock that a thread holds while it runs a Python protocol."""
+    return _TURNS.setdefault(os.getpid(), threading.RLock())
+
+
 class _Rng(NamedTuple):
     name: str
     module: Any
@@ -87,7 +92,7 @@ class GlobalRngs:
 
     def _take_turn(self) -> None:
         if self._rngs:
-            turn = _TURNS.setdefault(os.getpid(), threading.RLock())
+            turn = turn_lock()
             turn.acquire()
             seeders.append(self)
             self._turn = turn

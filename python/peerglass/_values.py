@@ -41,11 +41,12 @@ class Codec:
 
     def split(self, value: Any) -> tuple[Any, ...]:
         """Returns the parts. Raises `ValueError` if they would not give the same value back."""
-        for name in getattr(value, "__dict__", ()):
-            is_cache = isinstance(getattr(self.cls, name, None), functools.cached_property)
-            if name not in self.fields and not is_cache and name != "__orig_class__":
-                raise ValueError(f"its attribute `{name}` would be lost; declare it as a field")
-        return tuple(getattr(value, name) for name in self.fields)
+        if (names := tuple(getattr(value, "__dict__", ()))) != self.fields:
+            for name in names:
+                is_cache = isinstance(getattr(self.cls, name, None), functools.cached_property)
+                if name not in self.fields and not is_cache and name != "__orig_class__":
+                    raise ValueError(f"its attribute `{name}` would be lost; declare it as a field")
+        return tuple([getattr(value, name) for name in self.fields])
 
     def join(self, *parts: Any) -> Any:
         """Returns a new instance. No constructor runs, because it could change the fields."""

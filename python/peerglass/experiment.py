@@ -202,7 +202,9 @@ class Experiment:
             # The error of a violated invariant has the run, whose records explain it.
             has_invariants = resolve(scenario).all_invariants
             capture = ("full" if own else "summary") if has_invariants else needed
-            run = scenario.simulate(seed, capture=capture, progress=False)
+            # A class would otherwise run twice for a metric that reads its records.
+            options: dict[str, Any] = {"_eager": True} if scenario.protocol else {}
+            run = scenario.simulate(seed, capture=capture, progress=False, **options)
             measured = {name: _number(name, measure(run)) for name, measure in own.items()}
             rows.append(self._native.row(variant, seed, json.dumps(run.summary), measured))
             tell(rows[-1], len(rows), len(trials))

@@ -20,6 +20,7 @@ from random import Random
 from typing import Any, NamedTuple, TypeVar
 
 from peerglass._native import Context, Peer, PeerglassError
+from peerglass._records.kept_fields import show_table
 from peerglass._warn import warn
 from peerglass.protocol import Protocol, contacts, message
 from peerglass.show import Show, shows
@@ -395,6 +396,4 @@ class Kademlia(Protocol):
     def show(self, show: Show) -> None:
         if self.id_bits < BITS:
             show.value("id", f"{self.id_of(self.key):0{self.id_bits}b}")
-        for bits, bucket in sorted(self.buckets.items()):
-            # In the order of their numbers, or every message would change a row.
-            show.bucket("table", bits, set(bucket), capacity=self.k)
+        show_table(show, "table", self.buckets, self.k)

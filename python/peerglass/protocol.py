@@ -137,12 +137,16 @@ def contacts(method: Hook) -> Hook:
     ...     def ring(self):
     ...         return [self.successor]
     """
-    return cast("Hook", _Marked(method, "__peerglass_contacts__", _listed))
+    return cast("Hook", _Marked(method, "__peerglass_contacts__", _contacts_hook))
+
+
+def _contacts_hook(name: str) -> Callable[[object], list[Any]]:
+    return lambda peer: _listed(peer, name)
 
 
 def _listed(peer: object, name: str) -> list[Any]:
     listed = getattr(peer, name)()
-    return list(listed) if isinstance(listed, Iterable) else listed
+    return list(listed) if isinstance(listed, (list, Iterable)) else listed
 
 
 class Ask(NamedTuple):

@@ -16,6 +16,7 @@ from peerglass._global_rngs import for_run
 from peerglass._native import Peer, PeerglassError
 from peerglass._outcome import Outcome
 from peerglass._records.on_demand import OnDemandRun
+from peerglass._records.own_classes import OwnClassRun, may_repeat
 from peerglass._scenario import arguments
 from peerglass._scenario import graph as _graph
 from peerglass._scenario.file_form import keys_in
@@ -303,9 +304,9 @@ class Scenario:
         scenario. `force` runs a scenario that needs more memory than the machine has. `intercept`
         sees every message, and can drop, delay, duplicate or replace it (docs/stepping.md).
 
-        Without `folder`, a built-in protocol runs unrecorded, and each view computes the records
-        that it needs by repeating the simulation (docs/reference/python.md). Python code never
-        runs twice.
+        Without `folder`, a built-in protocol or an unchanged `Kademlia`, `Swarm` or `BitTorrent`
+        runs unrecorded, and views compute the records by repeating the simulation
+        (docs/reference/python.md). Your own code never runs twice.
 
         `progress` is a callback that receives the completed fraction, or a bool that turns the
         progress line on or off; by default it is drawn on a terminal. Ctrl-C stops the run at once.
@@ -334,6 +335,8 @@ class Scenario:
         def result(outcome: Outcome) -> Run:
             if holder and unrecorded:
                 holder.cleanup()
+                if protocol:
+                    return OwnClassRun(unrecorded[0][0], capture, protocol)
                 return OnDemandRun(*unrecorded[0], capture)
             return Run(where, _holder=holder, _outcome=outcome)
 
@@ -343,6 +346,8 @@ class Scenario:
             traces = Traces(scenario.all_invariants)
             try:
                 with traces.noted(), for_run(protocol, scenario.seed(seed)) as rngs:
+                    # A callback could patch a class in the middle of the run.
+                    runs_once = protocol and (callable(progress) or not may_repeat(protocol, text))
                     broken = _native.simulate(
                         text,
                         file,
@@ -354,7 +359,7 @@ class Scenario:
                         force=force,
                         progress=partial(rngs.outside, tell),
                         builtin_laws=scenario.has_builtin_invariants,
-                        on_demand=None if folder or _eager else unrecorded.append,
+                        on_demand=None if folder or _eager or runs_once else unrecorded.append,
                     )
             except KeyboardInterrupt as stopped:
                 vars(stopped)["run"] = result(outcome)

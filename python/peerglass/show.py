@@ -33,6 +33,8 @@ class Show:
 
     def __init__(self) -> None:
         self._fields: dict[tuple[object, ...], Field] = {}
+        self._kept: dict[object, Any] = {}
+        """What `_records/kept_fields.py` keeps from one listing of a peer to the next."""
 
     def role(self, name: str, role: Any) -> None:
         """Shows a word from a small set. The first role gives the peer its colour."""
@@ -196,27 +198,32 @@ def shows(method: Hook) -> Hook:
     ...     def show(self, show):
     ...         show.value("term", self.term)
     """
-    return cast("Hook", _Marked(method, "__peerglass_show__", _call_hook))
+    return cast("Hook", _Marked(method, "__peerglass_show__", _hook))
 
 
 class _Marked:
     """Registers a hook with its class, and then gives way to the plain method.
 
-    The engine calls the attribute `hook`, which gives `call` the peer and the method's name.
+    The engine calls the attribute `hook`, which `make` returns for the method's name.
     """
 
-    def __init__(self, method: object, hook: str, call: Callable[[object, str], object]) -> None:
-        self._method, self._hook, self._call = method, hook, call
+    def __init__(self, method: object, hook: str, make: Callable[[str], object]) -> None:
+        self._method, self._hook, self._make = method, hook, make
 
     def __set_name__(self, owner: Any, name: str) -> None:
         setattr(owner, name, self._method)
         # By name, so that a subclass can override the method without marking it again.
-        call = self._call
-        setattr(owner, self._hook, lambda peer: call(peer, name))
+        setattr(owner, self._hook, self._make(name))
 
 
-def _call_hook(peer: object, name: str) -> list[Field]:
+def _hook(name: str) -> Callable[..., list[Field]]:
+    return lambda peer, kept=None: _call_hook(peer, name, kept)
+
+
+def _call_hook(peer: object, name: str, kept: dict[object, Any] | None = None) -> list[Field]:
     show = Show()
+    if kept is not None:
+        show._kept = kept
     if getattr(peer, name)(show) is not None and not show._fields:
         raise PeerglassError(
             f"`{name}` is marked with @shows, but returns its fields: call methods of its "

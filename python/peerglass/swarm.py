@@ -27,6 +27,7 @@ from numbers import Integral
 from typing import Any
 
 from peerglass._native import Context, Peer, PeerglassError
+from peerglass._records.kept_fields import show_blocks
 from peerglass._swarm.pipeline import PROBE_SIZE, Requests, Uploads
 from peerglass._swarm.reserve import Reserve
 from peerglass.kademlia import Found, Kademlia, Lookup, _shuffled, are_numbers, decided
@@ -581,6 +582,5 @@ class Swarm(Kademlia):
             is_seeder = all(file.is_complete for file in self.files.values())
             show.role("role", "seeder" if is_seeder else "leecher")
         for number, file in enumerate(self.files.values()):
-            cells = ["#" if block in file.have else None for block in range(file.count)]
-            show.cells(f"blocks {number + 1}" if number else "blocks", cells)
+            show_blocks(show, f"blocks {number + 1}" if number else "blocks", file.have, file.count)
         super().show(show)

@@ -36,6 +36,7 @@ CACHED_BYTES = 40
 class Options(argparse.Namespace):
     program: str
     peers: list[int]
+    receivers: list[int]
     rounds: int
     mib: int
     only: list[str]
@@ -179,6 +180,46 @@ def python_protocol(options: Options) -> None:
         compare(f"{title}, by capture", trials, options.rounds)
 
 
+def cpu_time(function: Callable[..., object], **keywords: object) -> Run:
+    """Like `call`, in the CPU time of all threads."""
+    began = time.process_time()
+    _result = function(**keywords)
+    return Run(time.process_time() - began, peak_mib=0)
+
+
+def swarm(protocol: type[pg.Swarm], receivers: int, size: str = "8 MiB") -> pg.Scenario:
+    lab = pg.Scenario(protocol, peers=receivers + 1, duration=120, network={"up": "20 Mbit/s"})
+    content = {"name": "f", "size": size, "publishers": 1, "publish_at": 15, "fetch_at": 20}
+    return lab.but(join={"within": 10}, content=[content | {"fetchers": receivers}])
+
+
+def own_classes(options: Options) -> None:
+    """The package's classes record on demand, and a user's subclass records at once."""
+    lookups = pg.Scenario(pg.Kademlia, peers=80, duration=60, join={"within": 30})
+    scenarios = {
+        pg.Kademlia: lookups.but(lookup=[{"count": 80, "at": 40}]),
+        pg.Swarm: swarm(pg.Swarm, 30),
+        pg.BitTorrent: swarm(pg.BitTorrent, 12, "4 MiB"),
+    }
+    for cls, it in scenarios.items():
+        subclass = type("Mine", (cls,), {"evict": lambda *_: None})
+        trials = {
+            'capture="off"': partial(cpu_time, it.simulate, capture="off"),
+            "default": partial(cpu_time, it.simulate),
+            "a subclass": partial(cpu_time, it.but(protocol=subclass).simulate),
+        }
+        compare(f"pg.{cls.__name__}, CPU time", trials, options.rounds)
+
+
+def swarm_sizes(options: Options) -> None:
+    def download(receivers: int) -> None:
+        [content] = swarm(pg.Swarm, receivers).simulate().summary["contents"]
+        assert content["whole"] == receivers, content
+
+    trials = {f"{it:,}": partial(cpu_time, download, receivers=it) for it in options.receivers}
+    compare("pg.Swarm, CPU time by receivers", trials, options.rounds)
+
+
 def stored_views(options: Options) -> None:
     for peers in options.peers:
         commands = [f"trace {operation(peers)}"]
@@ -226,6 +267,8 @@ SECTIONS = {
     "demand": on_demand,
     "recording": recording,
     "python": python_protocol,
+    "classes": own_classes,
+    "receivers": swarm_sizes,
     "stored": stored_views,
     "replay": replay,
     "everything": everything,
@@ -238,6 +281,7 @@ def main() -> None:
     parser.add_argument("program", type=os.path.abspath)
     parser.add_argument("--only", nargs="+", choices=SECTIONS, default=list(SECTIONS))
     parser.add_argument("--peers", nargs="+", type=int, default=[100, 1000, 10_000])
+    parser.add_argument("--receivers", nargs="+", type=int, default=[30, 100])
     parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--mib", type=int, default=256, help="the size of the transfer")
     options = parser.parse_args(namespace=Options())

@@ -1,6 +1,7 @@
 //! [`Class`]: a user's Python protocol with its setup, and the number by which a scenario's text
 //! refers to it.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
@@ -284,6 +285,9 @@ impl Class {
 
     /// Returns the class with this number, if its scenario is still running.
     pub(crate) fn numbered(number: u64) -> Option<Arc<Self>> {
+        if number == Current::NUMBER {
+            return CURRENT.with_borrow(Clone::clone);
+        }
         let classes = CLASSES.read().unwrap_or_else(PoisonError::into_inner);
         classes.get(&number).map(Arc::clone)
     }
@@ -407,6 +411,31 @@ fn distinct<'a, 'py>(
     classes
 }
 
+thread_local! {
+    static CURRENT: RefCell<Option<Arc<Class>>> = const { RefCell::new(None) };
+}
+
+/// A guard that gives a class [`Current::NUMBER`] on this thread. A scenario with that number can
+/// be repeated later, with a new class and so with an empty ledger.
+pub(crate) struct Current {
+    outer: Option<Arc<Class>>,
+}
+
+impl Current {
+    pub(crate) const NUMBER: u64 = 1;
+
+    pub(crate) fn new(class: Arc<Class>) -> Self {
+        let outer = CURRENT.replace(Some(class));
+        Self { outer }
+    }
+}
+
+impl Drop for Current {
+    fn drop(&mut self) {
+        drop(CURRENT.replace(self.outer.take()));
+    }
+}
+
 /// The classes of running scenarios, by the number in the scenario's text.
 static CLASSES: LazyLock<RwLock<BTreeMap<u64, Arc<Class>>>> = LazyLock::new(RwLock::default);
 
@@ -418,7 +447,10 @@ pub(crate) struct Registered {
 impl Registered {
     pub(crate) fn new(class: Arc<Class>) -> Self {
         let mut classes = CLASSES.write().unwrap_or_else(PoisonError::into_inner);
-        let number = classes.last_key_value().map_or(1, |(last, _)| last + 1);
+        let number = classes
+            .last_key_value()
+            .map_or(Current::NUMBER, |(last, _)| *last)
+            + 1;
         classes.insert(number, class);
         Self { number }
     }

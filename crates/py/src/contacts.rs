@@ -14,8 +14,8 @@ use crate::protocol::ClassPeer;
 pub(crate) struct Contacts {
     /// The contacts that were recorded last, sorted.
     known: Vec<u32>,
-    /// The contacts in the method's own order. Sorting them after each handler would be slow.
-    listed: Option<Vec<u32>>,
+    /// A copy of the method's last result. Comparing is much faster than converting.
+    listed: Option<Py<PyAny>>,
     /// Whether the contacts cannot change. Looking up the method takes as long as a handler.
     are_fixed: bool,
 }
@@ -33,11 +33,13 @@ impl Contacts {
         }
         let listed = listed(object)?;
         self.are_fixed = listed.is_none();
-        if listed.is_some() && listed == self.listed {
+        if let (Some(listed), Some(last)) = (&listed, &self.listed)
+            && listed.eq(last)?
+        {
             return Ok(());
         }
-        self.listed.clone_from(&listed);
-        let declared = listed.map(sorted);
+        let declared = listed.as_ref().map(sorted).transpose()?;
+        self.listed = listed.map(Bound::unbind);
         let now = declared.or_else(|| class.neighbours(cx.me().0).map(<[u32]>::to_vec));
         let Some(now) = now.filter(|now| *now != self.known) else {
             return Ok(());
@@ -55,24 +57,23 @@ impl Contacts {
 
 /// Returns the sorted result of the method that is marked with `@contacts`, if there is one.
 pub(crate) fn declared(object: &Bound<'_, PyAny>) -> PyResult<Option<Vec<u32>>> {
-    Ok(listed(object)?.map(sorted))
+    listed(object)?.as_ref().map(sorted).transpose()
 }
 
-fn listed(object: &Bound<'_, PyAny>) -> PyResult<Option<Vec<u32>>> {
+fn listed<'py>(object: &Bound<'py, PyAny>) -> PyResult<Option<Bound<'py, PyAny>>> {
     let hook = intern!(object.py(), "__peerglass_contacts__");
-    if !object.get_type().hasattr(hook)? {
-        return Ok(None);
-    }
-    let listed = object.call_method0(hook)?;
-    listed.extract().map(Some).map_err(|_| {
+    let has_hook = object.get_type().hasattr(hook)?;
+    has_hook.then(|| object.call_method0(hook)).transpose()
+}
+
+fn sorted(listed: &Bound<'_, PyAny>) -> PyResult<Vec<u32>> {
+    let peers = crate::peer::Peer::numbers(listed).or_else(|| listed.extract().ok());
+    let mut peers = peers.ok_or_else(|| {
         PeerglassError::new_err(format!(
             "the method with @contacts returns {listed}: return a list of peers"
         ))
-    })
-}
-
-fn sorted(mut peers: Vec<u32>) -> Vec<u32> {
+    })?;
     peers.sort_unstable();
     peers.dedup();
-    peers
+    Ok(peers)
 }

@@ -270,7 +270,7 @@ impl Context {
         }
         let mut step = Step::new(intern_name(name));
         for (field, value) in fields.into_iter().flatten() {
-            let field = intern_name(&field.extract::<String>()?);
+            let field = intern_name(field.cast::<PyString>()?.to_str()?);
             let key = (operation > 0 && field == "key").then(|| key_of(&value));
             let value = key.flatten().map_or_else(|| as_value(&value), Value::Key);
             step.fields.add(field, value);

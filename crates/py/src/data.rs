@@ -4,6 +4,7 @@
 //! trip preserves a value's type and contents. The members of a set are sorted, so that the
 //! representation does not depend on Python's hash seed.
 
+pub(crate) mod mirror;
 mod wire;
 
 use std::cmp::Ordering;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use peerglass_core::Key;
 use pyo3::intern;
@@ -31,6 +31,10 @@ pub(crate) struct Ledger {
     has_permanent_crashes: AtomicBool,
     /// The number of events so far, over all peers.
     events: AtomicU64,
+    /// The number of handlers that have returned.
+    handlers: AtomicU64,
+    /// In a repetition, that number at the end of the first run, if Ctrl-C stopped a handler there.
+    handler_limit: OnceLock<u64>,
     /// The blocks that each download has received.
     receipts: Mutex<Receipts>,
     /// Whether a message has avoided a packet fault because its size put it on a stream.
@@ -131,6 +135,23 @@ impl Ledger {
     /// Allocates the sequence number of a new event. All peers share one sequence.
     pub(crate) fn next_event(&self) -> u64 {
         self.events.fetch_add(1, Relaxed)
+    }
+
+    pub(crate) fn count_handler(&self) {
+        self.handlers.fetch_add(1, Relaxed);
+    }
+
+    pub(crate) fn handlers(&self) -> u64 {
+        self.handlers.load(Relaxed)
+    }
+
+    /// Makes the run skip all handlers after the first `count`.
+    pub(crate) fn limit_handlers(&self, count: u64) {
+        self.handler_limit.get_or_init(|| count);
+    }
+
+    pub(crate) fn is_at_handler_limit(&self) -> bool {
+        self.handler_limit.get() == Some(&self.handlers())
     }
 
     /// Notes the object that `peer` runs from now on.

@@ -1,9 +1,10 @@
-//! [`OnDemand`]: a simulation of a built-in protocol whose records are computed when they are read.
+//! [`OnDemand`]: a simulation whose records are computed when they are read.
 //!
 //! The *first run* records nothing, and is repeated when records are needed. Its log holds the
 //! topology, the frames, the times of operations and checkpoints.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use peerglass_core::{Peer, Time};
 use peerglass_lab::{Scenario, registry};
@@ -11,6 +12,7 @@ use peerglass_trace::internal::{self, ReplayErrorExt, ReplayExt};
 use peerglass_trace::replay::{Replay, ReplayError};
 use pyo3::prelude::*;
 
+use crate::class::{Class, Current, Setup};
 use crate::error::raise;
 use crate::interrupt::{self, is_interrupted};
 use crate::recorded::Recorded;
@@ -27,6 +29,8 @@ pub(crate) struct OnDemand {
     /// The contents of `summary.json`.
     #[pyo3(get)]
     pub(crate) summary: String,
+    /// How many Python handlers had returned when one was interrupted.
+    pub(crate) handler_limit: Option<u64>,
 }
 
 /// The log that such a simulation keeps for its first views. Python decides its lifetime.
@@ -168,6 +172,21 @@ impl OnDemand {
         let topology = py.detach(|| log.0.topology.at(at_ns.map_or(Time::MAX, Time::from_nanos)));
         let graph = topology.map(|it| crate::topology::graph(py, &it, self.run.header()));
         graph.transpose()
+    }
+
+    /// Like `record`, for a Python protocol, whose records cannot be computed in any other way.
+    fn record_class(&self, folder: PathBuf, protocol: Setup) -> PyResult<()> {
+        let class = Class::new(protocol)?;
+        if let Some(count) = self.handler_limit {
+            class.ledger.limit_handlers(count);
+        }
+        let _current = Current::new(Arc::clone(&class));
+        let recorded = self.run.record(&folder, is_interrupted);
+        let recorded = recorded.map_err(|why| interrupt::or(record_error(&folder, &*why)));
+        class
+            .take_raised()
+            .map_or(recorded, |raised| Err(raised.with_note("")))?;
+        write_results(&self.summary, self.run.outcomes(), &folder)
     }
 
     /// Writes the whole run into an empty folder.

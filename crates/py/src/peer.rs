@@ -2,12 +2,24 @@
 
 use pyo3::basic::CompareOp;
 use pyo3::prelude::*;
-use pyo3::types::{PyBool, PyType};
+use pyo3::types::{PyBool, PyList, PyType};
 
 /// A peer of a run. `Peer(3)` prints as `p3`, and compares and hashes like the integer 3.
 #[pyclass(frozen, from_py_object, module = "peerglass")]
 #[derive(Clone, Copy)]
 pub(crate) struct Peer(pub(crate) u32);
+
+impl Peer {
+    /// Returns the numbers in a list that holds only peers, without a call into Python for each.
+    pub(crate) fn numbers(value: &Bound<'_, PyAny>) -> Option<Vec<u32>> {
+        let list = value.cast_exact::<PyList>().ok()?;
+        let mut numbers = Vec::with_capacity(list.len());
+        for item in list.iter() {
+            numbers.push(item.cast_exact::<Self>().ok()?.get().0);
+        }
+        Some(numbers)
+    }
+}
 
 #[pymethods]
 impl Peer {

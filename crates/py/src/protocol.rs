@@ -19,6 +19,7 @@ use pyo3::types::{PyBytes, PyDict, PyFrozenSet, PyList, PySet, PyString, PyTuple
 use crate::class::Class;
 use crate::contacts::Contacts;
 use crate::context::{Context, Effect, Randomness};
+use crate::data::mirror::Mirror;
 use crate::data::{Data, intern_name};
 use crate::error::raise;
 use crate::message::Style;
@@ -33,8 +34,8 @@ pub(crate) struct ClassPeer {
     timers: Vec<Option<Py<PyAny>>>,
     /// The indices of the vacant slots in `timers`.
     free: Vec<u32>,
-    /// The saved bytes of each attribute that survives a crash.
-    saved: Vec<Vec<u8>>,
+    /// The saved bytes of each attribute that survives a crash, and the value that they encode.
+    saved: Vec<(Vec<u8>, Mirror)>,
     attributes: Mutex<Attributes>,
     contacts: Contacts,
 }
@@ -129,7 +130,7 @@ impl ClassPeer {
     /// Calls a handler and carries out its effects.
     fn call(&mut self, input: Input<'_>, cx: &mut Cx<'_, Self>) {
         let class = Arc::clone(cx.config());
-        if class.has_raised() {
+        if class.has_raised() || class.ledger.is_at_handler_limit() {
             return;
         }
         let me = cx.me().0;
@@ -176,6 +177,7 @@ impl ClassPeer {
             }
             self.save(&class, &object, cx)?;
             self.contacts.record(&class, &object, cx)?;
+            class.ledger.count_handler();
             Ok::<_, PyErr>(effects)
         });
         match called {
@@ -194,9 +196,10 @@ impl ClassPeer {
         cx: &mut Cx<'_, Self>,
     ) -> PyResult<()> {
         let survives = class.survives(cx.me().0);
-        self.saved.resize(survives.len(), Vec::new());
-        for (name, before) in survives.iter().zip(&mut self.saved) {
+        self.saved.resize_with(survives.len(), Default::default);
+        for (name, (before, mirror)) in survives.iter().zip(&mut self.saved) {
             let Ok(value) = object.getattr(name.as_str()) else {
+                *mirror = Mirror::default();
                 // An attribute that was deleted must not be restored after a crash.
                 if !std::mem::take(before).is_empty() {
                     cx.unsave(intern_name(name));
@@ -204,8 +207,10 @@ impl ClassPeer {
                 continue;
             };
             let what = format!("`{name}`, which survives a crash,");
-            let data = Data::of(&value, &what)?;
-            class.check_saved(&data, &what)?;
+            let Some(data) = mirror.update(&value, &what)? else {
+                continue;
+            };
+            class.check_saved(data, &what)?;
             let bytes = data.saved();
             if *before != bytes {
                 before.clone_from(&bytes);
@@ -300,7 +305,7 @@ impl Protocol for ClassPeer {
         peer.start(cx);
         let class = Arc::clone(cx.config());
         let restored = Python::attach(|py| {
-            for (name, before) in class.survives(cx.me().0).iter().zip(&mut peer.saved) {
+            for (name, (before, mirror)) in class.survives(cx.me().0).iter().zip(&mut peer.saved) {
                 let Some(bytes) = saved.get(intern_name(name)) else {
                     continue;
                 };
@@ -314,6 +319,7 @@ impl Protocol for ClassPeer {
                 }
                 if *before != bytes {
                     // `start` has overwritten the saved value.
+                    *mirror = Mirror::default();
                     before.clear();
                     before.extend_from_slice(bytes);
                     cx.save(intern_name(name), bytes.to_vec());

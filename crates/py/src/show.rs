@@ -1,13 +1,14 @@
 //! The fields that a peer written in Python shows in replays: those that its `@shows` method
 //! lists (`peerglass.show`), or else its attributes.
 
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use peerglass_core::{Peer, Show, Time};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedStr;
-use pyo3::types::{PyString, PyType};
+use pyo3::types::{PyDict, PyString, PyType};
 
 use crate::class::Class;
 use crate::error::PeerglassError;
@@ -29,12 +30,34 @@ pub(crate) fn list(
     show: &mut Show<'_>,
 ) -> PyResult<()> {
     let hook = intern!(object.py(), "__peerglass_show__");
-    let mut fields: Vec<Field<'_>> = Vec::new();
     attributes.inspect(object.get_type(), hook)?;
+    let mut listed = None;
     if attributes.has_hook {
-        fields = object.call_method0(hook)?.extract()?;
+        listed = Some(attributes.call_hook(object, hook)?);
     } else if class.shows_attributes {
         attributes.update(object);
+    }
+    let mut result = Ok(());
+    show.when_changed("python", attributes.version, |show| {
+        result = list_all(class, object, attributes, listed, show);
+    });
+    result
+}
+
+/// Lists the attributes, and the fields that the hook has `listed`.
+fn list_all(
+    class: &Class,
+    object: &Bound<'_, PyAny>,
+    attributes: &mut Attributes,
+    listed: Option<Bound<'_, PyAny>>,
+    show: &mut Show<'_>,
+) -> PyResult<()> {
+    let mut fields: Vec<Field<'_>> = Vec::new();
+    if let Some(listed) = listed {
+        fields = listed.extract()?;
+        // Equal drawings can differ in their records, as 0.0 and -0.0 do.
+        let is_comparable = fields.iter().all(|(kind, ..)| kind != "drawing");
+        attributes.listed = is_comparable.then(|| listed.unbind());
     }
     if class.runs_another(show.me().0) {
         // As the first role, it gives the peer its own colour and caption in every renderer.
@@ -49,7 +72,7 @@ pub(crate) fn list(
     fields.into_iter().try_for_each(|field| add(field, show))
 }
 
-/// The public attributes of a peer, as text.
+/// What a peer showed last: its public attributes as text, or the fields of its hook.
 #[derive(Default)]
 pub(crate) struct Attributes {
     /// The class that `has_hook` and `slots` describe. A peer can assign to its `__class__`.
@@ -58,6 +81,18 @@ pub(crate) struct Attributes {
     has_hook: bool,
     slots: Vec<Py<PyAny>>,
     list: Vec<Attribute>,
+    /// The hook's last result, if an equal one means the same records.
+    listed: Option<Py<PyAny>>,
+    /// What the hook keeps between its calls for this peer.
+    kept: Option<Py<PyDict>>,
+    /// Changes whenever the fields may have changed.
+    version: u64,
+}
+
+/// Returns a number that no earlier incarnation of a peer has had as its version.
+fn new_version() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    NEXT.fetch_add(1, Relaxed)
 }
 
 struct Attribute {
@@ -73,21 +108,44 @@ impl Attributes {
         if !self.class.as_ref().is_some_and(|known| known.is(&class)) {
             (self.has_hook, self.slots) = (class.hasattr(hook)?, slots_of(&class));
             self.class = Some(class.unbind());
+            self.version = new_version();
         }
         Ok(())
     }
 
+    fn call_hook<'py>(
+        &mut self,
+        object: &Bound<'py, PyAny>,
+        hook: &Bound<'py, PyString>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let py = object.py();
+        let kept = self.kept.get_or_insert_with(|| PyDict::new(py).unbind());
+        let listed = object.call_method1(hook, (kept.bind(py),))?;
+        let is_same = match &self.listed {
+            Some(last) => listed.eq(last)?,
+            None => false,
+        };
+        if !is_same {
+            self.version = new_version();
+        }
+        Ok(listed)
+    }
+
     fn update(&mut self, object: &Bound<'_, PyAny>) {
-        let mut count = 0;
+        let old_count = self.list.len();
+        let (mut count, mut unchanged) = (0, 0);
         for (name, value) in attributes_of(object, &self.slots).take(MAX_ATTRIBUTES) {
             match self.list.get_mut(count) {
-                Some(old) if old.name == name && old.is_unchanged(&value) => {}
+                Some(old) if old.name == name && old.is_unchanged(&value) => unchanged += 1,
                 Some(old) => *old = Attribute::new(name, value),
                 None => self.list.push(Attribute::new(name, value)),
             }
             count += 1;
         }
         self.list.truncate(count);
+        if unchanged < count.max(old_count) {
+            self.version = new_version();
+        }
     }
 
     fn role(&self) -> Option<String> {

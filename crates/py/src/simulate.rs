@@ -22,7 +22,7 @@ use peerglass_trace::{Capture, Recorder, RunHeader};
 use pyo3::exceptions::PyUserWarning;
 use pyo3::prelude::*;
 
-use crate::class::{Class, Registered, Setup};
+use crate::class::{Class, Current, Registered, Setup};
 use crate::error::{PeerglassError, raise};
 use crate::key_path;
 use crate::on_demand::{FirstRunLog, OnDemand};
@@ -77,8 +77,19 @@ pub(crate) fn read(
     class: Option<&Arc<Class>>,
 ) -> PyResult<(Scenario, Option<Registered>)> {
     let registered = class.cloned().map(Registered::new);
-    let text = match &registered {
-        Some(Registered { number }) => format!("{text}\n[python]\nclass = {number}\n"),
+    let number = registered.as_ref().map(|it| it.number);
+    Ok((parse(text, file, class, number)?, registered))
+}
+
+/// Parses a scenario whose class, if it has one, is known by `number`.
+fn parse(
+    text: String,
+    file: &Path,
+    class: Option<&Arc<Class>>,
+    number: Option<u64>,
+) -> PyResult<Scenario> {
+    let text = match number {
+        Some(number) => format!("{text}\n[python]\nclass = {number}\n"),
         None => text,
     };
     let mut protocols = peerglass_catalog::protocols().to_vec();
@@ -92,7 +103,7 @@ pub(crate) fn read(
         set_link_latencies(&mut scenario, class.latencies.clone())
             .map_err(|why| raise("use the latencies of `graph`", &why))?;
     }
-    Ok((scenario, registered))
+    Ok(scenario)
 }
 
 /// Returns the exception for an error in `text`. A scenario that was built from arguments has no
@@ -153,7 +164,7 @@ pub(crate) fn builtin_laws(
 /// that are written in Rust. `again` is the call that repeats the run, for an exception's note.
 ///
 /// With `on_demand`, a run that can be repeated leaves `folder` empty. It goes to this callback
-/// instead, even if it is interrupted.
+/// instead, even if it is interrupted. The caller vouches that `protocol` has no side effects.
 #[pyfunction]
 #[pyo3(signature = (text, file, folder, *, again, seed = None, capture = "full", force = false, progress = None, protocol = None, builtin_laws = false, on_demand = None))]
 #[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
@@ -175,28 +186,32 @@ pub(crate) fn simulate(
     let class = protocol.map(Class::new).transpose()?;
     let holds_python = class.is_some();
     let simulated = || {
-        let (scenario, _registered) = read(text, &file, class.as_ref())?;
+        let _current = class.clone().map(Current::new);
+        let number = holds_python.then_some(Current::NUMBER);
+        let scenario = parse(text, &file, class.as_ref(), number)?;
         preflight(&scenario, force)?;
         let seed = seed.unwrap_or(scenario.seed);
         let mut progress = Progress::new(&scenario, progress);
-        // Python code may have side effects, and invariants need the records anyway.
-        let may_repeat = !holds_python && !builtin_laws && capture != Capture::Off;
-        if let Some(keep) = on_demand.filter(|_| may_repeat)
-            && let Some(run) = run_unrecorded(&scenario, seed, capture, &mut progress)?
+        let class = class.as_deref();
+        // Invariants need the records anyway.
+        let may_repeat = !builtin_laws && capture != Capture::Off;
+        let ended = if let Some(keep) = on_demand.filter(|_| may_repeat)
+            && let Some(run) = run_unrecorded(&scenario, seed, capture, &mut progress, class)?
         {
             Python::attach(|py| keep.call1(py, (run,)).map(drop))?;
-            return progress.stopped.map_or(Ok(None), Err);
-        }
-        let ended = run(
-            scenario,
-            seed,
-            &folder,
-            capture,
-            progress,
-            class.as_deref(),
-            builtin_laws,
-        );
-        match class.and_then(|class| class.take_raised()) {
+            progress.stopped.map_or(Ok(None), Err)
+        } else {
+            run(
+                scenario,
+                seed,
+                &folder,
+                capture,
+                progress,
+                class,
+                builtin_laws,
+            )
+        };
+        match class.and_then(Class::take_raised) {
             Some(raised) => Err(raised.with_note(&format!("; {again} raises it again"))),
             None => ended,
         }
@@ -284,8 +299,10 @@ fn run_unrecorded(
     seed: u64,
     capture: Capture,
     progress: &mut Progress,
+    class: Option<&Class>,
 ) -> PyResult<Option<(OnDemand, Option<FirstRunLog>)>> {
-    let mut continues = |now| progress.continues(now);
+    let raised = || class.filter(|class| class.has_raised());
+    let mut continues = |now| raised().is_none() && progress.continues(now);
     let mut log = None;
     let keep = |it| log = Some(FirstRunLog(it));
     let fraction = peerglass_runner::OnDemand::CHECKPOINT_SHARE;
@@ -300,7 +317,8 @@ fn run_unrecorded(
     let Some((run, findings)) = ended.map_err(|why| raise("set up the scenario", &why))? else {
         return Ok(None);
     };
-    let summary = Summary::new(findings, &scenario.expect, progress.stopped.is_none())?;
+    let is_complete = progress.stopped.is_none() && raised().is_none();
+    let summary = Summary::new(findings, &scenario.expect, is_complete)?;
     summary.warn()?;
     let mut scenario = Scenario {
         seed,
@@ -313,6 +331,7 @@ fn run_unrecorded(
         run,
         scenario,
         summary: summary.to_json()?,
+        handler_limit: raised().map(|class| class.ledger.handlers()),
     };
     Ok(Some((run, log)))
 }
@@ -348,7 +367,7 @@ pub(crate) fn header(scenario: &Scenario, seed: u64) -> RunHeader {
     let python = python.filter(|protocol| protocol.name() == ClassSubject::NAME);
     let hash = match python.and_then(|protocol| protocol.parameters().get("class")) {
         // The number of a class depends on how many other simulations are in progress, which must
-        // not show in the records. This is `Scenario::hash` as if there were none.
+        // not show in the records. This is `Scenario::hash` with `Current::NUMBER`.
         Some(number) => {
             let entry = |number: &toml::Value| format!("\"class\": {number:?}");
             let text = format!("{scenario:?}").replace(&entry(number), &entry(&1.into()));

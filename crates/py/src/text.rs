@@ -196,6 +196,11 @@ pub(crate) fn is_enum_member(value: &Bound<'_, PyAny>) -> bool {
 /// Returns `value` as a field of a record: numbers, peers, text and flat collections of them keep
 /// their type, and anything else becomes text.
 pub(crate) fn as_value(value: &Bound<'_, PyAny>) -> Value {
+    // Each step of a lookup has its shortlist.
+    if let Some(numbers) = Peer::numbers(value) {
+        let peers = numbers.into_iter().map(peerglass_core::Peer);
+        return Value::List(peers.map(Value::Peer).collect());
+    }
     flat(value).map_or_else(|| Value::Text(as_text(value)), |data| data.to_value())
 }
 

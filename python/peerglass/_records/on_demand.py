@@ -110,14 +110,21 @@ class OnDemandRun(Run):
     @property
     def folder(self) -> Path:
         """A temporary folder with all records, which are written at the first access."""
+        return self._recorded.folder
+
+    @property
+    def _recorded(self) -> Run:
         if not self._stored:
             self._store()
-        return self._stored[0].folder
+        return self._stored[0]
+
+    def _record(self, folder: str | Path) -> None:
+        self._simulation.record(folder)
 
     def _store(self) -> None:
         holder = _platform.HeldFolder()
         try:
-            self._simulation.record(holder.name)
+            self._record(holder.name)
         except BaseException:
             holder.cleanup()
             raise
@@ -153,7 +160,7 @@ class OnDemandRun(Run):
             return self._stored[0]._write(folder)
         folder.mkdir(parents=True)
         try:
-            return self._simulation.record(folder)
+            return self._record(folder)
         except BaseException:
             shutil.rmtree(folder, ignore_errors=True)
             raise

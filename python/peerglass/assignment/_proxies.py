@@ -193,7 +193,7 @@ def _proxy_class(name: str, about: dict[str, Any]) -> type:
     return kind
 
 
-def _fields(peer: Proxy) -> Any:
+def _fields(peer: Proxy, _kept: object = None) -> Any:
     """Returns the fields that the original shows. The engine accepts only plain values in them."""
     channel = peer.__peerglass_channel__
     channel.attributes.attach(peer)
