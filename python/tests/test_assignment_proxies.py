@@ -149,7 +149,7 @@ class Streamer(pg.Protocol):
         for n in range(9): cx.send(1, Reliable(random.randrange(1000)))
 
 class Forger(pg.Protocol):
-    def __peerglass_show__(self): return FORGED
+    def __peerglass_show__(self, kept=None): return FORGED
 
 class Twins(pg.Protocol):
     def start(self, cx): self.one = self.other = []

@@ -94,8 +94,8 @@ class OwnClassRun(OnDemandRun):
     def _opened(self) -> _native.Recorded:
         return self._recorded._opened
 
-    def _walk(self, peer: int, operation: str) -> str:
-        return self._recorded._walk(peer, operation)
+    def _trace(self, peer: int, operation: str) -> _native.Recorded:
+        return self._recorded._trace(peer, operation)
 
     def _write(self, folder: Path) -> None:
         self._recorded._write(folder)
