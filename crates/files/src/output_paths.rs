@@ -1,9 +1,7 @@
 //! Output paths, which need not exist yet.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::{fs, io};
-
-use peerglass_store::update::{Record, Records};
 
 use crate::error::{Code, Error, While};
 use crate::text::name;
@@ -12,19 +10,6 @@ use crate::text::name;
 pub(crate) fn is_vacant(target: &Path) -> bool {
     target.try_exists().is_ok_and(|exists| !exists)
         || target.read_dir().is_ok_and(|mut it| it.next().is_none())
-}
-
-/// Returns the working directory if it is an earlier download of the content `name`, and therefore
-/// the default target. `is_same` decides that from its path and record. `dir` is the data
-/// directory.
-pub(crate) fn copy_at_working_dir(
-    dir: &Path,
-    name: &Path,
-    is_same: impl FnOnce(&Path, &Record) -> bool,
-) -> Option<PathBuf> {
-    let (here, records) = (std::env::current_dir().ok()?, Records::new(dir));
-    let is_copy = records.has(&here) && is_same(&here, &records.load(&here));
-    (is_copy && !records.recognizes(&here.join(name))).then_some(here)
 }
 
 /// Returns whether two paths, which need not exist, lead to the same name in the same directory.

@@ -217,27 +217,6 @@ fn an_update_takes_the_copy_that_it_runs_in_and_names_a_copy_around_its_target()
 }
 
 #[test]
-fn a_download_that_is_kept_from_inside_its_copy_does_not_nest() {
-    let (teacher, pupil) = (Home::new(), Home::new());
-    let (_daemon, shared) = publish_to(&teacher, &pupil);
-    pupil.fetch(&shared, "course");
-    let _keeper = node(&pupil, &[&joining(&teacher)]);
-    let flags = format!("{} {}", joining(&teacher), ALONE.join(" "));
-    for source in [
-        field(&shared, "code"),
-        field(&shared, "ticket"),
-        "teacher/course",
-    ] {
-        let line = format!("cd course; peerglass get --yes --keep {source} {flags}");
-        pupil.shell(&line).end().fine();
-        let status = pupil.run(&["status", "--json"]).fine().json();
-        let kept = std::path::Path::new(field(&status["kept"][0], "path"));
-        assert!(kept.ends_with("course") && !kept.ends_with("course/course"));
-        pupil.run(&["unshare", "course"]).fine();
-    }
-}
-
-#[test]
 fn a_named_path_is_shared_with_a_warning_although_it_is_excluded() {
     let teacher = Home::new();
     teacher.write("course/key/a", "1");

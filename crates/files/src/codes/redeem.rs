@@ -17,14 +17,14 @@ use super::query::{Query, within};
 use super::redemption::{Redemption, RedemptionFile, id};
 use super::session::Session;
 use super::targets::{
-    is_earlier_download, report_new_copy, sanitized_name, targets, unclaimed, warn_of_outer_copy,
-    warn_of_renaming,
+    copy_at_working_dir, is_earlier_download, report_new_copy, sanitized_name, targets, unclaimed,
+    warn_of_outer_copy, warn_of_renaming,
 };
 use crate::diagnosis::unreachable_entry_points;
 use crate::error::{Code, Error, Lines, While};
 use crate::get::{Delivery, Fetcher, Job};
 use crate::offer::{Offer, from_parcel};
-use crate::output_paths::{copy_at_working_dir, is_folder};
+use crate::output_paths::is_folder;
 use crate::patterns::has_wildcard;
 use crate::report::{Emit, Reporter, Stage};
 use crate::tasks::Pending;
@@ -262,7 +262,7 @@ impl Redeemed {
         path: &str,
         out: Option<&Path>,
     ) -> Result<Vec<(String, Option<PathBuf>, Job)>, Error> {
-        let (targets, _) = self.targets(fetcher, path, out, true)?;
+        let (targets, _) = self.targets(fetcher, path, out)?;
         let one = |(item, (offer, target)): (usize, (&Offer, _))| {
             Ok((
                 within(&offer.ticket, path),
@@ -284,27 +284,20 @@ impl Redeemed {
         fetcher: &Fetcher<'_>,
         path: &str,
         out: Option<&Path>,
-        is_kept: bool,
     ) -> Result<(Vec<Option<PathBuf>>, bool), Error> {
         let dir = fetcher.dir.path();
         let reporter = &fetcher.dir.reporter;
         let updates_one = fetcher.update && self.offers().len() == 1;
         // A single path is saved under its own name, so it does not need the earlier download as
         // its target.
-        let needs_earlier_download = (fetcher.update || is_kept)
-            && self.offers().len() == 1
-            && out.is_none()
-            && (path.is_empty() || has_wildcard(path));
+        let needs_earlier_download =
+            updates_one && out.is_none() && (path.is_empty() || has_wildcard(path));
         let working_copy = needs_earlier_download
-            .then(|| {
-                let name = sanitized_name(&self.offers()[0]);
-                copy_at_working_dir(dir, &name, |here, _| here.ends_with(&name))
-            })
+            .then(|| copy_at_working_dir(dir, &self.offers()[0]))
             .flatten();
         let out = out.or(working_copy.as_deref());
-        let is_own_target = self.check_selection(fetcher, path)?
-            || self.is_own_target(fetcher, out)?
-            || working_copy.is_some();
+        let is_own_target =
+            self.check_selection(fetcher, path)? || self.is_own_target(fetcher, out)?;
         let targets = match is_own_target {
             true => vec![out.map(Path::to_owned)],
             false => targets(out, self.offers())?.into_iter().map(Some).collect(),
@@ -358,7 +351,7 @@ impl Redeemed {
         emit: Emit<'_, Delivery>,
     ) -> Result<Reply, Error> {
         let reporter = &fetcher.dir.reporter;
-        let (targets, is_own_target) = self.targets(fetcher, path, out, false)?;
+        let (targets, is_own_target) = self.targets(fetcher, path, out)?;
         let offers = &self.redemption.offers;
         let mut earlier = Vec::new();
         let mut failures = Vec::new();

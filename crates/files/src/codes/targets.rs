@@ -74,6 +74,15 @@ pub(super) fn is_earlier_download(dir: &Path, out: &Path, offer: &Offer) -> bool
     out.ends_with(name) && !inside.exists() || records.has(out) || records.recognizes(out)
 }
 
+/// Returns the working directory if it is an earlier download of `offer`, and therefore the default
+/// target of an update.
+pub(super) fn copy_at_working_dir(dir: &Path, offer: &Offer) -> Option<PathBuf> {
+    let working_dir = std::env::current_dir().ok()?;
+    let is_copy =
+        working_dir.ends_with(sanitized_name(offer)) && Records::new(dir).has(&working_dir);
+    (is_copy && is_earlier_download(dir, &working_dir, offer)).then_some(working_dir)
+}
+
 /// Warns if an update goes to `destination` although its parent folder is also a download. The
 /// parent may belong to another share, whose files an update would remove, so only the user can
 /// choose it.

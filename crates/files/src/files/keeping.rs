@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use peerglass_node::codes::Code as ShortCode;
 use peerglass_node::internal::CodeExt;
 use peerglass_store::internal::storable_name;
-use peerglass_store::update::Record;
 
 use super::{Files, push_to};
 use crate::codes::query::Query;
@@ -16,7 +15,7 @@ use crate::follow::followed::{load_followed, published_name};
 use crate::get::{Fetched, Fetcher};
 use crate::kept::{KeepRequest, Kept};
 use crate::options::get::GetOptions;
-use crate::output_paths::{copy_at_working_dir, is_folder};
+use crate::output_paths::is_folder;
 use crate::patterns::{Patterns, has_wildcard};
 use crate::raw_path::RawPath;
 use crate::report::Emit;
@@ -146,10 +145,8 @@ impl Files {
         share_name: Option<PathBuf>,
         options: &GetOptions,
     ) -> Result<KeepRequest, Error> {
-        let followed = load_followed(&self.dir)?;
-        let published = published_name(&followed, &source)?;
-        let path = match &published {
-            Some((_, path)) => path.clone(),
+        let path = match published_name(&load_followed(&self.dir)?, &source)? {
+            Some((_, path)) => path,
             None => {
                 let Source { root, path, .. } = Source::parse(&source)?;
                 let root_name =
@@ -163,20 +160,7 @@ impl Files {
             _ => storable_name(root_name),
         };
         let own_name = Path::new(&own_name);
-        let is_same = |here: &Path, record: &Record| match &published {
-            // A part can have the name of the folder around it.
-            _ if inside.is_empty() && here.ends_with(own_name) => true,
-            Some((publisher, path)) => {
-                let sender = publisher.info().map(|it| it.id.to_bytes());
-                record.origin().sender == sender && record.origin().name.as_ref() == Some(path)
-            }
-            None => {
-                inside.is_empty() && Source::parse(&source).is_ok_and(|it| record.is_of(&it.root))
-            }
-        };
-        let working_copy = || copy_at_working_dir(self.dir.path(), own_name, is_same);
-        let target = out.map(Path::to_owned).or_else(working_copy);
-        let target = std::path::absolute(target.as_deref().unwrap_or(own_name));
+        let target = std::path::absolute(out.unwrap_or(own_name));
         let target = target.blaming_input(|| "use the target path".to_owned())?;
         // Drop a trailing slash, so that the path equals that of the store's entry.
         let target = PathBuf::from_iter(target.components());
