@@ -60,7 +60,7 @@ impl Scenario {
         self.registry_entry().live(self, seed)
     }
 
-    /// Sets up a simulated run that records to `recorder` and checks the invariants `laws`.
+    /// Sets up a simulated run that records to `recorder` and checks the invariants `invariants`.
     ///
     /// # Errors
     /// Fails if the scenario cannot be set up, or its protocol has no such invariant.

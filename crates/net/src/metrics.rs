@@ -15,12 +15,13 @@ const PREFIX: &str = "peerglass_net";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct TransportLabel {
-    transport: String,
+    /// The name of the field is the released name of the label.
+    carrier: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct CauseLabels {
-    transport: String,
+    carrier: String,
     cause: &'static str,
 }
 
@@ -49,7 +50,7 @@ pub(crate) struct Metrics {
 impl Metrics {
     /// Creates the metrics for transports with these names.
     pub(crate) fn new(transports: impl Iterator<Item = String>) -> Self {
-        let transports = transports.map(|transport| TransportLabel { transport });
+        let transports = transports.map(|carrier| TransportLabel { carrier });
         let mut metrics = Self {
             registry: Registry::with_prefix(PREFIX),
             transports: transports.collect(),
@@ -118,10 +119,10 @@ impl Metrics {
     }
 
     pub(crate) fn dial_failed(&self, transport: u8, cause: &'static str) {
-        if let Some(TransportLabel { transport }) =
+        if let Some(TransportLabel { carrier }) =
             self.transports.get(usize::from(transport)).cloned()
         {
-            let labels = CauseLabels { transport, cause };
+            let labels = CauseLabels { carrier, cause };
             self.dials_failed.get_or_create(&labels).inc();
         }
     }

@@ -60,7 +60,7 @@ impl Mode {
         }
     }
 
-    /// Fails if `carrier` does not fit this mode.
+    /// Fails if `transport` does not fit this mode.
     pub(crate) fn check(self, transport: &dyn Transport) -> Result<(), OpenError> {
         let about = transport.about();
         let fits = match self {

@@ -4,12 +4,11 @@
 //! thread, and `python/peerglass/net` turns them into awaitables.
 //!
 //! The terms are those of `peerglass_net`. A peer is identified by its public key (`PublicKey`).
-//! Its *card* is its signed contact record, and the card's *hints* are its addresses. A `Transport`
-//! is a transport; a *private* one hides who talks to whom, and private messages use no other. A
-//! `Stranger` is a peer that is not a contact. *Friends* are contacts that store and forward
-//! messages for each other. An *item* is anything that the application receives: a message, a
-//! request (`Question`), a broadcast or a report of an unknown peer. A *world* is a simulated
-//! network for tests.
+//! Its *card* is its signed contact record, and the card's *hints* are its addresses. A *private*
+//! transport hides who talks to whom, and private messages use no other. A `Stranger` is a peer
+//! that is not a contact. *Friends* are contacts that store and forward messages for each other. An
+//! *item* is anything that the application receives: a message, a request (`Question`), a broadcast
+//! or a report of an unknown peer. A *world* is a simulated network for tests.
 
 mod covert;
 mod credits;

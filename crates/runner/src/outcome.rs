@@ -47,7 +47,7 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Returns the command that repeats this run and checks the invariants `laws`.
+    /// Returns the command that repeats this run and checks the invariants `invariants`.
     #[must_use]
     pub fn replay(&self, invariants: &str) -> Replay {
         with_invariants(&self.replay, invariants)

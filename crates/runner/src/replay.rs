@@ -20,7 +20,6 @@ use crate::scenario_of;
 /// # Errors
 ///
 /// Those of [`Recorded::replay`].
-#[doc(hidden)]
 pub fn replay_of(
     recorded: &Recorded,
     selection: Selection,

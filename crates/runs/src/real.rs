@@ -5,10 +5,10 @@
 //!    └◀── final states, message totals ───┘
 //! ```
 //!
-//! `Live` supplies the scenario's protocols and its scheduled actions, each an `Action`, and
-//! `Live::gone` takes a stopped peer's state back. A crash stops the protocol on its node without
-//! notifying other peers: its streams break, and its saved state stays in its directory. Each peer
-//! records to its own file, and the files are merged at the end, as for any real nodes.
+//! `Live` supplies the scenario's protocols and its scheduled actions, and `Live::gone` takes a
+//! stopped peer's state back. A crash stops the protocol on its node without notifying other peers:
+//! its streams break, and its saved state stays in its directory. Each peer records to its own
+//! file, and the files are merged at the end, as for any real nodes.
 
 use std::any::Any;
 use std::error::Error;

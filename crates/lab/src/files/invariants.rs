@@ -29,7 +29,7 @@ pub(super) fn statements() -> Vec<(&'static str, &'static str)> {
     NAMES.iter().copied().zip(statements).collect()
 }
 
-/// Builds the invariants that `laws` selects.
+/// Builds the invariants that `invariants` selects.
 pub(super) fn wanted(
     invariants: &Invariants,
     joins: &[Join],

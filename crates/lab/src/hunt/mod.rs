@@ -150,7 +150,7 @@ pub(crate) struct Trial {
 }
 
 impl Hunt {
-    /// Prepares a hunt for a run of `scenario` that violates one of `laws`. This reads the
+    /// Prepares a hunt for a run of `scenario` that violates one of `invariants`. This reads the
     /// scenario's content.
     pub fn new(
         scenario: Scenario,
@@ -246,8 +246,8 @@ impl Hunt {
     }
 }
 
-/// Returns the names of the invariants in `laws` that apply to `scenario`: in a hunt if `is_hunt`,
-/// and otherwise in a model check.
+/// Returns the names of the invariants in `invariants` that apply to `scenario`: in a hunt if
+/// `is_hunt`, and otherwise in a model check.
 #[doc(hidden)]
 #[must_use]
 pub fn invariant_names(
@@ -323,8 +323,8 @@ impl Tally {
     }
 }
 
-/// Runs `scenario` with its own seed and checks `laws`, until it ends or `should_continue` returns
-/// `false`.
+/// Runs `scenario` with its own seed and checks `invariants`, until it ends or `should_continue`
+/// returns `false`.
 pub(crate) fn trial(
     scenario: &Scenario,
     invariants: &Invariants,

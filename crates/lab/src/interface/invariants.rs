@@ -110,7 +110,7 @@ impl Invariants {
         &self.named
     }
 
-    /// Selects only `law`.
+    /// Selects only `invariant`.
     #[must_use]
     pub fn only(invariant: InvariantName) -> Self {
         Self {

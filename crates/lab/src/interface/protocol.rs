@@ -113,7 +113,8 @@ pub enum Feature {
 
 /// A protocol that is ready for runs.
 pub trait Prepared: Send + Sync {
-    /// Sets up a run of `scenario` that records to `recorder` and checks the invariants `laws`.
+    /// Sets up a run of `scenario` that records to `recorder` and checks the invariants
+    /// `invariants`.
     ///
     /// # Errors
     /// Fails if the scenario cannot be set up, or the protocol has no such invariant.

@@ -82,7 +82,7 @@ pub struct Replay {
 }
 
 impl Replay {
-    /// Creates the command that checks `law` in an unmodified scenario file.
+    /// Creates the command that checks `invariant` in an unmodified scenario file.
     #[must_use]
     pub fn of(scenario: &Path, seed: u64, invariant: &str) -> Self {
         Self {
@@ -114,8 +114,8 @@ impl fmt::Display for Replay {
 }
 
 impl<R: Recorder> WatchedRun<R> {
-    /// Creates a file-sharing run that checks `laws` and records into `recorder`. If an invariant
-    /// is violated, the violating record is the last one.
+    /// Creates a file-sharing run that checks `invariants` and records into `recorder`. If an
+    /// invariant is violated, the violating record is the last one.
     pub fn watched(
         scenario: Scenario,
         seed: u64,

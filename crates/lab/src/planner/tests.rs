@@ -341,7 +341,7 @@ fn churn_plans_one_event_per_departure_and_return() {
 }
 
 #[test]
-fn a_stream_of_arrivals_keeps_the_population_that_littles_invariant_says() {
+fn a_stream_of_arrivals_keeps_the_population_that_littles_law_says() {
     // With 10 min sessions and an arrival every 2 s, 300 of 1,000 peers are up.
     let churn = "session = { kind = \"exponential\", mean = \"10 min\" }\ninterarrival = { kind \
                  = \"exponential\", mean = \"2 s\" }";

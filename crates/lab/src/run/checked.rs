@@ -21,7 +21,8 @@ const CHECKS: u32 = 20;
 const OPEN_ENDED_INTERVAL: Duration = Duration::from_millis(250);
 
 impl<R: Recorder, S: Adapter> Run<Watch<S::Protocol, S::Host, R>, S> {
-    /// Creates a run that checks `laws`, for a protocol that `adapter` has prepared for `scenario`.
+    /// Creates a run that checks `invariants`, for a protocol that `adapter` has prepared for
+    /// `scenario`.
     pub fn under_laws(
         adapter: Arc<S>,
         scenario: Scenario,

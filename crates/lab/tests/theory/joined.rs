@@ -10,7 +10,7 @@
 //! each sixteenth of a far bucket) keeps them spread. What remains is 8 % at 1,000 peers.
 //!
 //! A network of 10,000 costs a minute, so there is one of them, and its lookups are dealt out into
-//! ten batches by turns (batch means; Invariant and Kelton, section 9.5.3). That is fair as far as
+//! ten batches by turns (batch means; Law and Kelton, section 9.5.3). That is fair as far as
 //! networks differ less than lookups do: between drawn networks the means of 100 lookups scatter by
 //! 0.05, no more than 100 lookups in one network do.
 //!

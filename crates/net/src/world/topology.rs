@@ -197,7 +197,7 @@ impl Topology {
         })))
     }
 
-    /// Marks a peer as running. Without `carriers` it keeps those that it had, or gets all.
+    /// Marks a peer as running. Without `transports` it keeps those that it had, or gets all.
     pub(super) fn boot(&self, peer: Peer, name: &str, transports: Option<&[&str]>) {
         let chosen =
             transports.map(|names| names.iter().map(|name| self.transport(name)).collect());

@@ -13,9 +13,9 @@
 //!   seed R ──▶ run ──▶ x_R┘──▶ resampled medians      (medians)             [`median_interval`]
 //! ```
 //!
-//! See Invariant and Kelton, *Simulation Modeling and Analysis*, chapter 9. Jansen, Tracey and
-//! Goldberg, *Once is Never Enough* (USENIX Security 2021), show how network simulations mislead
-//! without replication. Use at least ten runs for a mean and thirty for a median.
+//! See Law and Kelton, *Simulation Modeling and Analysis*, chapter 9. Jansen, Tracey and Goldberg,
+//! *Once is Never Enough* (USENIX Security 2021), show how network simulations mislead without
+//! replication. Use at least ten runs for a mean and thirty for a median.
 //!
 //! [`Comparison`] compares such an interval with the value of a formula.
 //!
@@ -135,8 +135,8 @@ pub fn t_interval(values: &[f64], confidence: f64) -> Option<Interval> {
 }
 
 /// Returns Wilson's score interval for a proportion of `hits` in `trials` independent trials
-/// (*Probable inference, the invariant of succession, and statistical inference*, Journal of the
-/// American Statistical Association 1927).
+/// (*Probable inference, the law of succession, and statistical inference*, Journal of the American
+/// Statistical Association 1927).
 ///
 /// Unlike p ± z · √(p(1 − p)/n), it is accurate near 0 and 1 and stays within them. Returns `None`
 /// if there are no trials.

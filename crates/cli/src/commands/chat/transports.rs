@@ -132,7 +132,7 @@ fn doing() -> String {
     "reach friends outside this LAN".to_owned()
 }
 
-/// Reads the settings. `carriers` override the environment, which overrides the file.
+/// Reads the settings. `transports` override the environment, which overrides the file.
 fn read(file: Option<&Path>, transports: &[String]) -> Result<Settings, SettingsError> {
     let settings = match file {
         Some(file) => Settings::read(file)?,
