@@ -203,7 +203,8 @@ class Experiment:
             has_invariants = resolve(scenario).all_invariants
             capture = ("full" if own else "summary") if has_invariants else needed
             # A class would otherwise run twice for a metric that reads its records.
-            options: dict[str, Any] = {"_eager": True} if scenario.protocol else {}
+            is_eager = scenario.protocol and type(scenario).simulate is Scenario.simulate
+            options: dict[str, Any] = {"_eager": True} if is_eager else {}
             run = scenario.simulate(seed, capture=capture, progress=False, **options)
             measured = {name: _number(name, measure(run)) for name, measure in own.items()}
             rows.append(self._native.row(variant, seed, json.dumps(run.summary), measured))

@@ -178,7 +178,9 @@ class Base(pg.Protocol):
         self.seen.add(amount)
 {}
     survives = {}
-def once(world): assert world.peers[1].state.balance <= 10
+def once(world):
+    balance, *_ = (getattr(world.peers[1].state, name) for name in Bank.survives)
+    assert balance <= 10
 lab = pg.Scenario(Bank, peers=2, asks=[pg.ask(0, 10, 1), pg.ask(0, 10, 5)], invariants=[once])
 """
 DURABLE = {

@@ -136,7 +136,7 @@ impl InvariantFunctions {
         invariants: &[Py<PyAny>],
         is_durable_only: bool,
     ) -> PyResult<Broken> {
-        let is_shared = self.every_event && !view.is_end();
+        let is_shared = view.config().every_event && !view.is_end();
         for some in invariants.chunks(if is_shared { usize::MAX } else { 1 }) {
             let world = self.world(py, view, is_durable_only)?;
             if let Some(broken) = judge(some, &world, &mut |_| ())? {
@@ -259,6 +259,24 @@ pub(crate) fn state_of(object: &Bound<'_, PyAny>) -> PyResult<Data> {
     Data::of_state(&object.getattr("__dict__")?, "the state")
 }
 
+/// Passes the properties that have survived a crash to their setters. The copy of a crashed peer
+/// has them in its `__dict__`, where no getter looks.
+fn assign_properties(object: &Bound<'_, PyAny>) -> PyResult<()> {
+    let Ok(attributes) = object.getattr("__dict__") else {
+        return Ok(());
+    };
+    for name in attributes.call_method0("copy")?.try_iter()? {
+        let name = name?.str()?;
+        let member = object.get_type().getattr_opt(&name)?;
+        if member.is_some_and(|it| it.hasattr("__set__").unwrap_or(false))
+            && !object.hasattr(&name)?
+        {
+            object.setattr(&name, attributes.get_item(&name)?)?;
+        }
+    }
+    Ok(())
+}
+
 /// Builds the `SeenPeer` through which Python invariants inspect a peer.
 pub(crate) fn seen<'py>(
     py: Python<'py>,
@@ -268,6 +286,9 @@ pub(crate) fn seen<'py>(
     emitted: Vec<Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyAny>> {
     static SEEN: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+    if let Some(state) = state.as_ref().filter(|_| !up) {
+        assign_properties(state.bind(py))?;
+    }
     SEEN.import(py, "peerglass.protocol", "SeenPeer")?.call1((
         Peer(peer),
         state,

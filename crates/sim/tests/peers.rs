@@ -204,7 +204,7 @@ fn only_a_byzantine_peers_effects_are_altered() {
     sim.bend(Peer(1), Box::new(TwoFaced)).unwrap();
     assert!(sim.bend(Peer(9), Box::new(TwoFaced)).is_err());
     for to in [1, 2] {
-        sim.command_at(ms(1), Peer(0), send(to, Word::Ask(u64::from(to))))
+        sim.command_at(ms(to.into()), Peer(0), send(to, Word::Ask(u64::from(to))))
             .unwrap();
     }
     sim.run_until_idle(100);
