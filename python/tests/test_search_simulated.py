@@ -94,6 +94,16 @@ def test_a_case_that_no_longer_fits_does_not_pass(tmp_path: Path) -> None:
             fixed.recheck(file)
 
 
+def test_only_a_case_of_an_earlier_version_breaks_ties_by_number(tmp_path: Path) -> None:
+    lab = pg.Scenario(peers=2, duration=15, invariants=[lambda world: False])
+    fixed = lab.but(invariants=[lambda world: True])
+    file = lab.hunt(runs=1).save(tmp_path / "case.toml")
+    assert pg.Scenario.from_file(file)["seeded_ties"] and not fixed.recheck(file)
+    file.write_text(file.read_text("utf-8").replace("seeded_ties = true\n", ""), "utf-8")
+    assert pg.Scenario.from_file(file)["seeded_ties"] is False and lab.recheck(file).broken
+    assert "an earlier version saved it" in fixed.recheck(file).gaps[0]
+
+
 def test_a_case_keeps_the_parameters_that_shrinking_has_removed() -> None:
     lab = LABS["files"].but(kademlia={"k": 3})
     case = Case(LABS["files"].but(seed=1).to_toml(), None, origin(resolve(lab)))

@@ -24,8 +24,8 @@ from peerglass._search.invariants import name_of
 from peerglass._search.story import shown
 
 _MARK, _VERSION = "# peerglass-case ", 1
-_AS_IN_0_1_4 = ("raft", "Kademlia", "Discovery")
-"""The protocols for which `seeded_ties = false` restores the runs of that version."""
+_STILL_FIT = ("raft", "Kademlia", "Discovery")
+"""The protocols whose cases of version 0.1.4 still fit, as its samples in `released/` show."""
 _TABLES = frozenset(ProtocolTables.__annotations__)
 
 
@@ -88,7 +88,7 @@ class Case(NamedTuple):
         if now.asks != before.asks:
             reasons.append("the scenario has other asks: use those of the saved run")
         is_early = "seeded_ties" in keys.keys() - tomllib.loads(self.text).keys()
-        if is_early and "order" not in keys and now.protocol not in _AS_IN_0_1_4:
+        if is_early and "order" not in keys and now.protocol not in _STILL_FIT:
             reasons.append("an earlier version saved it, whose runs differ: hunt again")
         if not self.origin and "kademlia" in now.parameters.keys() - before.parameters.keys():
             reasons.append("it has no `kademlia`, and may need the default: add the table to it")
