@@ -86,7 +86,7 @@ impl Server {
         full: bool,
         wants: &[Want],
         out: &mut Outbox,
-        cx: &mut Cx<'_, Transfer>,
+        cx: &Cx<'_, Transfer>,
     ) {
         let config = cx.config();
         if full {
@@ -102,7 +102,8 @@ impl Server {
                 self.cancel(from, &want.cid);
             } else if self.put(from, want, config) {
                 if want.is_of_member() {
-                    self.offers.join(from, cx.now(), cx.rng());
+                    let tie_breaker = cx.acquaintances().key_high(from);
+                    self.offers.join(from, cx.now(), tie_breaker);
                 }
             } else if want.send_dont_have {
                 // A member must not conclude that the block is missing.

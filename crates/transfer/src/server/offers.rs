@@ -4,7 +4,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use peerglass_core::{Peer, Rng, Time};
+use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
 use super::uplink::{SLOT, Uplink};
@@ -45,7 +45,8 @@ pub(super) struct Member {
     served: Time,
     /// The time to upload 1 MiB, as reported by the member.
     pub(super) upload_time: Option<Duration>,
-    /// A random rank among otherwise equal members.
+    /// The rank among otherwise equal members: the top of its key, which is random but the same for
+    /// all uploaders. Independent draws slow a swarm whose downlinks are the limit.
     pub(super) tie_breaker: u64,
 }
 
@@ -69,10 +70,10 @@ struct Offer {
 }
 
 impl Offers {
-    pub(super) fn join(&mut self, peer: Peer, now: Time, rng: &mut Rng) {
+    pub(super) fn join(&mut self, peer: Peer, now: Time, tie_breaker: u64) {
         (self.members.entry(peer)).or_insert_with(|| Member {
             served: now,
-            tie_breaker: rng.bits(),
+            tie_breaker,
             ..Member::default()
         });
     }

@@ -12,7 +12,7 @@ pub(super) struct Bench {
     pub(super) transfer: Transfer,
     pub(super) config: Config,
     pub(super) now: Time,
-    pub(super) rng: Rng,
+    pub(super) seed: u64,
     /// The effects of the last input.
     pub(super) effects: Vec<Effect<Transfer>>,
 }
@@ -23,7 +23,7 @@ impl Bench {
             transfer: Transfer::default(),
             config: Config::default(),
             now: Time::from_secs(5),
-            rng: Rng::new(1),
+            seed: 1,
             effects: Vec::new(),
         }
     }
@@ -33,8 +33,8 @@ impl Bench {
         f: impl FnOnce(&mut Transfer, &mut Cx<'_, Transfer>) -> R,
     ) -> R {
         self.effects.clear();
-        let known = PeerKeys::derived(1);
-        let rng = &mut self.rng;
+        let known = PeerKeys::derived(self.seed);
+        let rng = &mut Rng::new(self.seed);
         let effects = &mut self.effects;
         let mut cx = Cx::new(self.now, Peer(0), &self.config, known, rng, effects);
         f(&mut self.transfer, &mut cx)

@@ -1,6 +1,6 @@
 //! The seed breaks ties between peers, whatever their numbers.
 
-use peerglass_core::{Peer, Rng};
+use peerglass_core::Peer;
 
 use super::bench::{Bench, sent, want};
 use super::leaf;
@@ -17,7 +17,7 @@ fn equal_clients_are_equally_often_the_first_to_get_an_offer_a_have_or_a_block()
         let mut wins = [0; 4];
         for seed in 0..400 {
             let mut bench = Bench::new();
-            bench.rng = Rng::new(seed);
+            bench.seed = seed;
             for peer in (1..=4).map(Peer) {
                 bench.list(
                     peer,
