@@ -9,7 +9,6 @@ ten times as long, so it is swapped only for protocols that may reach it.
 from __future__ import annotations
 
 import importlib
-import os
 import random
 import threading
 from collections.abc import Callable, Sequence
@@ -17,20 +16,13 @@ from contextlib import suppress
 from typing import Any, NamedTuple, Self, TypeVar
 
 from peerglass._outcome import Setup
+from peerglass._scenario.turns import turn_lock
 from peerglass._scenario.unused_seed import Position, position, seeders
 from peerglass._search import probes
 from peerglass._warn import warn
 from peerglass.protocol import Protocol
 
 T = TypeVar("T")
-
-_TURNS: dict[int, threading.RLock] = {}
-"""The lock by which threads take turns at the RNGs, by process: a fork may inherit a held one."""
-
-
-def turn_lock() -> threading.RLock:
-    """Returns the lock that a thread holds while it runs a Python protocol."""
-    return _TURNS.setdefault(os.getpid(), threading.RLock())
 
 
 class _Rng(NamedTuple):

@@ -20,7 +20,7 @@ from random import Random
 from typing import Any, NamedTuple, TypeVar
 
 from peerglass._native import Context, Peer, PeerglassError
-from peerglass._records.kept_fields import show_table
+from peerglass._swarm.kept_fields import show_table
 from peerglass._warn import warn
 from peerglass.protocol import Protocol, contacts, message
 from peerglass.show import Show, shows

@@ -34,7 +34,7 @@ class Show:
     def __init__(self) -> None:
         self._fields: dict[tuple[object, ...], Field] = {}
         self._kept: dict[object, Any] = {}
-        """What `_records/kept_fields.py` keeps from one listing of a peer to the next."""
+        """What `_swarm/kept_fields.py` keeps from one listing of a peer to the next."""
 
     def role(self, name: str, role: Any) -> None:
         """Shows a word from a small set. The first role gives the peer its colour."""

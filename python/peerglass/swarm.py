@@ -27,7 +27,7 @@ from numbers import Integral
 from typing import Any
 
 from peerglass._native import Context, Peer, PeerglassError
-from peerglass._records.kept_fields import show_blocks
+from peerglass._swarm.kept_fields import show_blocks
 from peerglass._swarm.pipeline import PROBE_SIZE, Requests, Uploads
 from peerglass._swarm.reserve import Reserve
 from peerglass.kademlia import Found, Kademlia, Lookup, _shuffled, are_numbers, decided

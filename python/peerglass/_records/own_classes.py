@@ -11,11 +11,11 @@ from functools import cache
 from pathlib import Path
 
 from peerglass import _forgery, _native, _warn
-from peerglass._global_rngs import turn_lock
 from peerglass._outcome import Kind, Outcome, Setup
 from peerglass._records.on_demand import OnDemandRun
 from peerglass._records.originals import Originals
 from peerglass._scenario.classes import renamed
+from peerglass._scenario.turns import turn_lock
 from peerglass._values import MessageCodec
 from peerglass.bittorrent import BitTorrent
 from peerglass.kademlia import Kademlia

@@ -1,1 +1,1 @@
-"""The parts of `Swarm` and `BitTorrent` that a subclass need not read."""
+"""The parts of `Kademlia`, `Swarm` and `BitTorrent` that a subclass need not read."""

@@ -1,7 +1,7 @@
 //! [`Mirror`]: a copy of a mutable Python value that is cheap to keep up to date.
 //!
 //! The attributes that survive a crash are read after every handler, which changes few of their
-//! parts or none. Converting them afresh took more than half of the time of a `pg.Swarm`.
+//! parts or none. Converting them afresh would double the time of a `pg.Swarm`.
 
 use pyo3::exceptions::PyException;
 use pyo3::prelude::*;
