@@ -89,7 +89,6 @@ const CYCLES: &[(&str, usize)] = &[
     ("crates/py/src/discovery.rs", 9),
     ("crates/py/src/net.rs", 11),
     ("crates/sim/src/streams/mod.rs", 24),
-    ("crates/store/src/download/mod.rs", 9),
     ("crates/trace/src/export/mod.rs", 12),
     ("crates/trace/src/replay/picture/mod.rs", 19),
 ];

@@ -34,7 +34,10 @@ impl Case<'_> {
     /// Returns the file's text: a comment that describes the violation, and the scenario.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
         let scenario = self.shrunk.scenario.moved_to(self.file);
-        let text = seeded_ties::insert_if(true, &scenario, scenario.to_toml()?);
+        let mut text = scenario.to_toml()?;
+        if !scenario.origin.breaks_ties_by_number {
+            seeded_ties::insert(true, &mut text);
+        }
         Ok(format!("{self}\n{text}"))
     }
 }

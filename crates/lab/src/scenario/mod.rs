@@ -242,8 +242,10 @@ impl Scenario {
     /// scenario file's directory.
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
         let text = transport::insert(self, toml::to_string(self)?)?;
-        let text = open_ended::insert(self, text);
-        let text = seeded_ties::insert_if(false, self, text);
+        let mut text = open_ended::insert(self, text);
+        if self.origin.breaks_ties_by_number {
+            seeded_ties::insert(false, &mut text);
+        }
         let text = population::insert(self, text)?;
         let text = resume::insert(self, text)? + &model::to_toml(self.model())?;
         match &self.protocol {

@@ -7,8 +7,6 @@ use serde::Deserialize;
 use serde::de::IntoDeserializer;
 use toml::de::DeTable;
 
-use super::{ParseError, Scenario};
-
 const KEY: &str = "seeded_ties";
 
 /// The start of a counterexample that `peerglass hunt` has saved.
@@ -24,15 +22,12 @@ pub fn is_saved_case(text: &str) -> bool {
 }
 
 /// Removes the key from the parsed `text`, and returns its value.
-pub(crate) fn take(file: &mut DeTable<'_>, text: &str) -> Result<bool, ParseError> {
+pub(crate) fn take(file: &mut DeTable<'_>, text: &str) -> Result<bool, toml::de::Error> {
     let value = file.remove(KEY).map(IntoDeserializer::into_deserializer);
-    Ok(value.map_or_else(|| Ok(!is_saved_case(text)), bool::deserialize)?)
+    value.map_or_else(|| Ok(!is_saved_case(text)), bool::deserialize)
 }
 
-/// Adds the key to `text`, the serialized fields of `scenario`, if it has this `value`.
-pub(crate) fn insert_if(value: bool, scenario: &Scenario, text: String) -> String {
-    match value != scenario.origin.breaks_ties_by_number {
-        true => format!("{KEY} = {value}\n{text}"),
-        false => text,
-    }
+/// Adds the key with this `value` to `text`, the serialized fields of a scenario.
+pub(crate) fn insert(value: bool, text: &mut String) {
+    text.insert_str(0, &format!("{KEY} = {value}\n"));
 }
