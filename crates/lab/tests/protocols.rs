@@ -82,16 +82,17 @@ fn a_partition_and_a_lost_majority_break_none_of_rafts_properties() {
     assert!(count(&report, "elections") >= 2, "{report}");
 }
 
-/// Three of five servers can then elect a leader with an empty log, if they start first.
+/// Three of five servers can then elect a leader with an empty log, while the others are away.
 #[test]
 fn servers_that_come_back_without_their_disk_lose_what_was_committed() {
-    let forgetful = (
-        "for = \"10 s\"\nwho",
-        "for = \"10 s\"\nkeep_state = false\nwho",
-    );
-    let broken = (0..20).find_map(|seed| lab("leader", seed, forgetful).1);
-    let violation = broken.expect("a law is broken in one of twenty runs");
-    assert!(violation.contains("the invariant `"), "{violation}");
+    let crash = "who = { peers = [2, 3, 4] }";
+    let away = "[[fault]]\nkind = 'crash'\nat = '59 s'\nfor = '6 s'\nwho = { peers = [0, 1] }";
+    for keeps_state in [true, false] {
+        let faults = format!("{crash}\nkeep_state = {keeps_state}\n{away}");
+        let (_, violation) = lab("leader", 1, (crash, &faults));
+        assert_eq!(violation.is_none(), keeps_state, "{violation:?}");
+        assert!(violation.is_none_or(|it| it.contains("the invariant `")));
+    }
 }
 
 #[test]

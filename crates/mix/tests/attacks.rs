@@ -179,12 +179,14 @@ fn a_mailbox_opens_only_with_a_proof_for_its_provider() {
 #[test]
 fn a_full_provider_gives_up_only_the_mailbox_of_a_client_that_is_offline() {
     let mut world = World::new(3, |config| config.mailboxes = 1);
-    let [alice, _, carol] = world.clients;
-    let problems = |world: &World| [alice, carol].map(|it| world.status(it).problem);
+    // They attach at the same instant, so either may get the mailbox.
+    let mut rivals = [world.clients[0], world.clients[2]];
+    rivals.sort_by_key(|it| world.status(*it).problem.is_some());
+    let problems = |world: &World| rivals.map(|it| world.status(it).problem);
     assert_eq!(problems(&world), [None, Some(Problem::NoProvider)]);
-    world.crash(alice);
+    world.crash(rivals[0]);
     world.run(25);
-    world.restart(alice, true);
+    world.restart(rivals[0], true);
     world.run(1);
     assert_eq!(problems(&world), [Some(Problem::NoProvider), None]);
 }

@@ -308,7 +308,7 @@ fn websockets_work_behind_a_tls_terminator() {
     let mut again = std::process::Command::new(std::env::current_exe().unwrap());
     again.args([
         "--exact",
-        "carriers::websockets_work_behind_a_tls_terminator",
+        "transports::websockets_work_behind_a_tls_terminator",
     ]);
     again.env("SSL_CERT_FILE", file("trusted.pem"));
     let ended = again.env(TRUSTING, folder.path()).output().unwrap();

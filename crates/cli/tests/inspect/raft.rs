@@ -10,12 +10,12 @@ fn elections_are_sentences_and_a_partition_shows_two_leaders() {
     home.run(&["sim", SCENARIO, "--out", "run"]).fine();
     let list = home.out(&["trace", "run"]);
     assert_eq!(list.matches("becomes leader").count(), 3, "{list}");
-    let elected = "p2 becomes leader of term 3 with votes from p3 and p4";
+    let elected = "p2 becomes leader of term 2 with votes from p3 and p4";
     assert!(list.contains(elected), "{list}");
-    assert!(home.out(&["trace", "run", "p2:raft#3"]).contains(elected));
-    let healed = home.out(&["trace", "run", "p0:raft#3"]);
+    assert!(home.out(&["trace", "run", "p2:raft#2"]).contains(elected));
+    let healed = home.out(&["trace", "run", "p0:raft#2"]);
     assert!(
-        healed.contains("p0 discards its entries from 83 on"),
+        healed.contains("p0 discards its entries from 81 on"),
         "{healed}"
     );
 

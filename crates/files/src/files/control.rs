@@ -87,6 +87,15 @@ fn both_limits(up: Option<u64>, down: Option<u64>, doing: &str) -> Result<RateLi
     })
 }
 
+#[doc(hidden)]
+impl Files {
+    /// Changes the limits of the process that serves the directory, and returns the new limits.
+    pub fn limit(&self, limits: RateLimits) -> Result<Option<Value>, Error> {
+        let answer = self.dir.ask(&Request::Limit(limits))?;
+        Ok(answer.and_then(|mut items| items.pop()))
+    }
+}
+
 impl Files {
     /// Returns whether a process serves the directory, without waiting for an answer from it.
     #[must_use]
@@ -97,13 +106,6 @@ impl Files {
     /// As [`Files::status`], but `None` if no process serves the directory.
     pub(crate) fn status_if_served(&self) -> Result<Option<Status>, Error> {
         self.dir.status()
-    }
-
-    /// Changes the limits of the process that serves the directory, and returns the new limits.
-    #[doc(hidden)]
-    pub fn limit(&self, limits: RateLimits) -> Result<Option<Value>, Error> {
-        let answer = self.dir.ask(&Request::Limit(limits))?;
-        Ok(answer.and_then(|mut items| items.pop()))
     }
 
     /// Changes the limits of the daemon, and of later ones.

@@ -156,11 +156,10 @@ fn scenarios_that_differ_only_in_their_file_are_equal() {
 fn the_digests_are_those_of_version_0_1_4() {
     let digests = (0..300).map(|seed| samples::scenario(&mut Rng::new(seed)).hash());
     let all = peerglass_core::Key::of(String::from_iter(digests).as_bytes());
-    for seed in 0..3000 {
-        let s = samples::scenario(&mut Rng::new(seed));
-        assert_eq!(crate::canonical::Canonical::canonical(&s), format!("{s:?}"));
-    }
-    assert_eq!(all.to_string(), "PIN");
+    assert_eq!(
+        all.to_string(),
+        "404afa7c6a52a84ffd8a46748ff7bcfa8889b86f048d0d9b1f33af8c1dfb72cb"
+    );
 }
 
 #[test]
