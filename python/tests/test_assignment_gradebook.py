@@ -267,7 +267,7 @@ def test_moodle_imports_the_grade_of_each_member_of_a_group(assignment: Command)
 
 
 @pytest.mark.long
-def test_a_zero_is_explained_and_a_task_without_points_exports_none(assignment: Command) -> None:
+def test_a_task_without_points_exports_none(assignment: Command) -> None:
     tests = "import solution\nfrom peerglass.assignment import points\n" + "".join(
         f"@points(0, '')\ndef test_{it}(): assert not hasattr(solution, 'BAD'), 'bad {it}'\n"
         for it in "ab"
@@ -277,7 +277,7 @@ def test_a_zero_is_explained_and_a_task_without_points_exports_none(assignment: 
     written(Path(), {"class/ada_101_1_solution.py": "BAD = 1"})
     written(Path(), {"roster.csv": "Student,ID,Section,practice (7)\nAda,101,A,\n"})
     told = assignment("gradebook", "class", "--task", "practice", "--roster=roster.csv")
-    assert "first with: bad a" in told and "worth no points" in told and "for 0 of 1" in told
+    assert "worth no points" in told and "for 0 of 1" in told
 
 
 def test_mistakes_of_the_teacher_are_told_before_anything_is_written(assignment: Command) -> None:

@@ -150,8 +150,6 @@ def _about_tests(outcomes: list[Outcome]) -> list[str]:
     if len({it.says for it in outcomes}) == 1:
         # All tests fail alike if the file cannot be imported.
         notes += outcomes[0].says.splitlines()[-1:]
-    elif outcomes and all(it.status != PASSED for it in outcomes):
-        notes += [f"Every test fails, first with: {it}" for it in outcomes[0].says.splitlines()[:1]]
     return [*notes, reports._cap_note(outcomes)]
 
 

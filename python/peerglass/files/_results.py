@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import json
 from collections.abc import Mapping
-from dataclasses import dataclass, is_dataclass
+from dataclasses import dataclass, field, is_dataclass
 from types import UnionType
 from typing import Any, Literal, TypeVar, cast, get_args, get_origin, get_type_hints
 
@@ -263,7 +263,8 @@ class Cleaned:
 
     blocks: int
     bytes: int
-    bins: tuple[Binned, ...] = ()
+    # Programs of version 0.1.4 compare with `Cleaned(blocks=0, bytes=0)`.
+    bins: tuple[Binned, ...] = field(default=(), compare=False)
     """The bins of downloads that still hold files: recent ones, or your own."""
 
 

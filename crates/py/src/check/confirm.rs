@@ -187,7 +187,15 @@ impl ClassSystem {
                 if invariants.is_empty() && goal.is_none() {
                     return Ok(None);
                 }
-                match self.verdict(py, invariants, goal, &peers.views(), &|| peers.seen(copies)) {
+                // The expected one goes first, because another may mutate the originals.
+                let mut invariants = Vec::from_iter(invariants.iter().map(|it| it.clone_ref(py)));
+                invariants.sort_by_cached_key(|it| {
+                    let is_named = |name| it.bind(py).getattr("__name__")?.eq(name);
+                    !expected.is_some_and(|name| is_named(name).unwrap_or(false))
+                });
+                match self.verdict(py, &invariants, goal, &peers.views(), &|| {
+                    peers.seen(copies)
+                }) {
                     Ok(says) => Ok(says.as_deref().map(name_in)),
                     Err(why) if is_interrupt(&why) => Err(why),
                     Err(why) => Ok(Some(type_name(py, &why))),
