@@ -39,7 +39,7 @@ fn walks_in_a_swarm_are_the_same_from_the_log() {
 /// A replay lists only the peers that start before it stops reading.
 #[test]
 fn the_log_is_read_as_far_beyond_a_window_as_the_records_in_long_tier() {
-    let text = "title = 't'\npeers = 1000\nduration = '40 s'\njoin.within = '40 s'\nkademlia.k = 4";
+    let text = "title = 't'\npeers = 1000\nduration = '40 s'\njoin.within = '40 s'";
     let views = Views::of(&Scenario::parse(text, "t.toml".as_ref()).unwrap());
     let rng = &mut Rng::for_step(0, Peer(0), 0);
     for start in [1.0, 5.0] {
