@@ -108,7 +108,7 @@ pub(crate) fn merge_mode(old: &Path, new: &Path, versions: [Metadata; 2]) {
     let changed = before ^ after;
     combine_modes(old, new, |old, new| {
         let merged = old & !changed | new & changed;
-        // Whoever may not read the file gets no other access either.
+        // A user who may not read the file gets no other access either.
         let readers = merged & 0o444;
         merged & (readers | readers >> 1 | readers >> 2)
     });
