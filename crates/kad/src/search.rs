@@ -154,7 +154,7 @@ impl Kad {
             distances(running.key, peer_keys),
         );
         self.table.mark_refreshed(running.key, cx.now());
-        cx.link_step(running.operation(), |step| {
+        boundary_step(running, cx, |step| {
             let step = step
                 .named("begin")
                 .with("job", running.job.name())
@@ -313,7 +313,7 @@ impl Kad {
         };
         self.update_size_estimate(&running);
         let me = cx.me();
-        cx.link_step(running.operation(), |step| {
+        boundary_step(&running, cx, |step| {
             let step = step
                 .named("done")
                 .with("job", running.job.name())
@@ -417,6 +417,18 @@ fn with_result(step: Step, running: &Running, me: Peer) -> Step {
         }
         Job::Providers { found, .. } => step.with("found", &found[..]),
         _ => step,
+    }
+}
+
+/// Records the first or last step of a lookup. The log of an unrecorded run takes the span of an
+/// operation from these steps, and that of a join ends before its many refreshes of buckets.
+fn boundary_step(running: &Running, cx: &mut Cx<'_, Kad>, build: impl FnOnce(Step) -> Step) {
+    match running.job {
+        Job::Join {
+            next_bucket: Some(_),
+            ..
+        } => cx.step(running.operation(), build),
+        _ => cx.link_step(running.operation(), build),
     }
 }
 

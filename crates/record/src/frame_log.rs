@@ -327,7 +327,13 @@ impl Recorder for FrameLog {
         if other != record.peer && self.is_named.get(other.index()) != Some(&true) {
             self.name(other, record);
         }
-        if !self.has_details && matches!(record.what, What::Sent { .. }) {
+        // Messages and maintenance are frequent, and matter only among details.
+        if !self.has_details
+            && matches!(
+                (&record.what, number),
+                (What::Sent { .. }, _) | (What::Step { .. }, 0)
+            )
+        {
             return;
         }
         let found = self.shapes.of(record);

@@ -52,7 +52,7 @@ pub trait Host<P: Protocol> {
     }
 
     /// Returns a number that changes whenever the fields of [`Host::show`] do, and is 0 without
-    /// any. A run that is not fully recorded lists them only then.
+    /// any. A run that is not fully recorded lists them only then, for a peer that has a role.
     #[doc(hidden)]
     fn shown_version(&self) -> u64 {
         0

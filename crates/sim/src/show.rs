@@ -54,7 +54,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
             let slot = self.shard.expect_slot(peer);
             let role = slot.protocol.shown_role(peer, &self.world.config);
             let role = role.or_else(|| slot.host.shown_role());
-            let version = slot.host.shown_version();
+            let version = role.map_or(0, |_| slot.host.shown_version());
             self.log.note_role(self.shard.now, peer, role);
             if self.log.is_new_version(peer, version) {
                 self.show(peer, clock, Cause::NONE);
