@@ -9,10 +9,11 @@ import re
 import shlex
 from pathlib import Path
 
+import peerglass as pg
 import pytest
 from assignments import COURSE, ECHO, append, graded, run, shipped, warm
 from peerglass import PeerglassError, _command, _platform
-from peerglass.assignment import layout
+from peerglass.assignment import _failure, layout
 from peerglass.assignment._verification import verify
 from programs import python
 from sizes import sized
@@ -92,6 +93,38 @@ def test_the_starter_has_no_points_and_is_told_why(tmp_path: Path) -> None:
     assert "p0 never called cx.emit" in told
     assert f"assignment grade --task {tmp_path / 'ping'} --only test_a_ping_is_answered" in told
     assert "✗ a hidden test   0/2" in told and "test_each_question" not in told
+
+
+@pytest.mark.long
+def test_a_students_own_module_is_named_before_and_after_submitting(
+    blank: Path, tmp_path: Path
+) -> None:
+    source = ECHO.format("cx.send(sender, message)") + "import given, util\n"
+    (blank / "given.py").touch()
+    append(blank / "test_open.py", "import given")
+    note = graded(warm(blank), tmp_path, source).says.splitlines()[-1]
+    assert "no module `util`: only one file is graded" in note
+    (blank / "util.py").touch()
+    (blank / "solution.py").write_text(source)
+    by_pytest = python("-m", "pytest", blank / "test_open.py").stdout
+    for told in (run("grade", "--task", blank), by_pytest):
+        assert "imports `util`" in told and "`given`" not in told
+
+
+@pytest.mark.parametrize("message", ["", "p0 says that an assertion failed"])
+def test_the_cause_of_a_failure_does_not_follow_from_its_words(message: str) -> None:
+    def fails(world: pg.World) -> None:
+        raise AssertionError(message)
+
+    def searches() -> None:
+        found = lab.check(0)
+        raise AssertionError(f"wrong: {found.broken}")
+
+    lab = pg.Scenario(pg.Protocol, peers=1, invariants=[fails])
+    for test in (lab.simulate, searches):
+        with pytest.raises(AssertionError) as raised:
+            test()
+        assert _failure.of_test(raised.value, {}, Path()).cause.is_bare == (not message)
 
 
 def test_teachers_have_a_report_as_pytest_writes_it(blank: Path) -> None:

@@ -10,10 +10,13 @@ from types import FrameType
 from typing import Any
 
 from peerglass._native import BARE_ASSERTION, PeerglassError
+from peerglass._outcome import Violation
 from peerglass._search.classes import LACKS_COPIES
+from peerglass.assignment import _imports
 from peerglass.assignment._causes import Cause, Failure
 from peerglass.assignment._limits import too_large
 from peerglass.found import Found
+from peerglass.protocol import InvariantViolated
 
 EXPLANATION = "__peerglass_explanation__"
 """The attribute of an exception that holds what the solution's process said about it."""
@@ -47,6 +50,8 @@ def of_solution(why: BaseException, solution: Namespace) -> str:
         return f"Python cannot read line {why.lineno} of the solution: {why.msg}"
     if isinstance(why, PeerglassError | AttributeError) and not where:
         return str(why)
+    if isinstance(why, ModuleNotFoundError) and why.name:
+        where += f"\nthe grader has no module `{why.name}`: {_imports.REMEDY}"
     return f"the solution raised {type(why).__name__}: {why}{where}"
 
 
@@ -64,7 +69,7 @@ def of_test(why: BaseException, solution: Namespace, task: Path) -> Failure:
         says = of_solution(why, solution)
     elif isinstance(why, AssertionError):
         says = str(why) or f"assertion failed: {line.removeprefix('assert ')}"
-        cause = _of_search(why) if str(why) else Cause.BARE_TEST
+        cause = _of_assertion(why) if str(why) else Cause.BARE_TEST
     elif isinstance(why, PeerglassError | ImportError):
         says = str(why).removesuffix(" (unknown location)")
     else:
@@ -73,23 +78,28 @@ def of_test(why: BaseException, solution: Namespace, task: Path) -> Failure:
     says += "".join(f"\n{note}" for note in getattr(why, "__notes__", ()))
     if vars(why).get(LACKS_COPIES):
         cause = Cause.UNCOPYABLE_STATE
-    # A test may pass on only the text of a violation, so the engine exports its placeholder.
-    elif cause is Cause.OTHER and f"{BARE_ASSERTION}\n" in f"{says}\n":
-        cause = Cause.BARE_INVARIANT
     return Failure(says, cause, f"{type(why).__name__} in {place}")
 
 
-def _of_search(why: AssertionError) -> Cause:
-    """Returns why a search decided nothing, if the message is the report of such a search."""
+def _of_assertion(why: AssertionError) -> Cause:
+    """Returns the cause that the simulation or the search behind a failed assertion gives."""
     frames = [frame for frame, _ in traceback.walk_tb(why.__traceback__)]
-    # A test may have formatted the report into its message.
-    for found in (*why.args, *(it for frame in frames[-1:] for it in frame.f_locals.values())):
-        if type(found) is not Found or found._result.finding:
-            continue
-        if found and str(found) in str(why):
-            is_at_limit = found._result.at_state_limit and not found._result.replays
+    variables = [it for frame in frames[-1:] for it in frame.f_locals.values()]
+    # A test may have formatted a result into its message, and may hold others too.
+    candidates: list[Any] = [why, why.__context__, *why.args, *variables]
+    for it in candidates:
+        if issubclass(type(it), InvariantViolated):
+            return _of_violation(it._violation)
+        if type(it) is Found and it and (it.broken or str(it)) in str(why):
+            if (result := it._result).finding:
+                return _of_violation(result.finding.violation)
+            is_at_limit = result.at_state_limit and not result.replays
             return Cause.STATE_LIMIT if is_at_limit else Cause.INCOMPLETE_SEARCH
     return Cause.OTHER
+
+
+def _of_violation(violation: Violation | None) -> Cause:
+    return Cause.BARE_INVARIANT if violation and violation.found == BARE_ASSERTION else Cause.OTHER
 
 
 def with_values(bare: str, cause: Cause, rewritten: str) -> str:

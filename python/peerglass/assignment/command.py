@@ -21,6 +21,7 @@ from peerglass.assignment import (
     _download,
     _files,
     _gradebook,
+    _imports,
     _mutation,
     _notebook,
     _roster,
@@ -285,6 +286,9 @@ def _outcomes(args: argparse.Namespace, solution: Path) -> list[Outcome]:
             name, says = outcome.test.name, outcome.says
             print(f"error: the reference solution fails {name}: {says}", file=sys.stderr)
     _warn_if_exposed(task)
+    if solution.parent == task.folder:
+        for warning in _imports.warnings(task.folder, solution):
+            _warn(warning)
     if args.format == "gradescope":
         # Students repeat a test in their own folder.
         return outcomes
