@@ -104,6 +104,19 @@ def test_only_a_case_of_an_earlier_version_breaks_ties_by_number(tmp_path: Path)
     assert "an earlier version saved it" in fixed.recheck(file).gaps[0]
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("name", LABS)
+def test_an_earlier_case_fits_only_a_protocol_that_still_runs_alike(
+    name: str, tmp_path: Path
+) -> None:
+    lab = LABS[name].but(invariants=[lambda world: False])
+    file = lab.hunt(runs=1).save(tmp_path / "case.toml")
+    file.write_text(file.read_text("utf-8").replace("seeded_ties = true\n", ""), "utf-8")
+    assert lab.recheck(file).broken
+    found = lab.but(invariants=[lambda world: True]).recheck(file)
+    assert found.decided == (name in ("raft", "Kademlia")), found
+
+
 def test_a_case_keeps_the_parameters_that_shrinking_has_removed() -> None:
     lab = LABS["files"].but(kademlia={"k": 3})
     case = Case(LABS["files"].but(seed=1).to_toml(), None, origin(resolve(lab)))

@@ -45,6 +45,7 @@ class Request:
     script: str | None = None
     texts: tuple[list[str | None], list[str]] = field(default_factory=lambda: ([], []))
     violated_from: int = 0
+    ends_in_cycle: bool = False
     duration: tuple[int, int] = (0, 0)
     has_duration: bool = False
     plan_seed: int | None = None

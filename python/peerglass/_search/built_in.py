@@ -20,7 +20,7 @@ from peerglass._search import Request, simulated
 from peerglass._search.case import Case
 from peerglass._search.counterexample import misfit
 from peerglass._search.invariants import Watch, name_of, resetting
-from peerglass._search.result import Result, summary
+from peerglass._search.result import Finding, Result, summary
 from peerglass.protocol import Event, SeenPeer, World
 
 Entries = list[tuple[str, dict[str, Any]]]
@@ -38,31 +38,26 @@ class _Judge:
         self._invariants, self._goal = list(invariants), goal
         self.if_needed = self if invariants or goal else None
         self.gaps: set[str] = set()
-        self.violations: dict[str, Violation] = {}
-        self.findings: dict[str, Exception | bool] = {}
-        """For each text that it has returned, an exception or whether it is about the goal. The
-        engine reports any one of them, because it shrinks the violations of its random runs."""
+        self.findings: dict[str, Finding] = {}
+        """By the text that it has returned. The engine shrinks runs, so it may report any."""
 
     def __call__(self, peers: list[tuple[bool, Entries, Entries]]) -> str | None:
-        world = World(tuple(_seen(number, *peer) for number, peer in enumerate(peers)))
         try:
-            says, finding = self._verdict(world)
+            finding = self._finding(peers)
         except Exception as error:
-            says, finding = summary(error), error
-        if says:
-            self.findings[says] = finding
-        return says
+            finding = Finding(summary(error), raised=error)
+        return finding and self.findings.setdefault(finding.says, finding).says
 
-    def _verdict(self, world: World) -> tuple[str | None, bool]:
+    def _finding(self, peers: list[tuple[bool, Entries, Entries]]) -> Finding | None:
+        world = World(tuple(_seen(number, *peer) for number, peer in enumerate(peers)))
         broken, untimed = _native.judge_world(self._invariants, world)
         self.gaps.update(untimed)
         if broken:
             violation = Violation.of_function(*broken)
-            self.violations[violation.text] = violation
-            return violation.text, False
+            return Finding(violation.text, violation=violation)
         if self._goal and self._goal(world):
-            return f"the goal `{name_of(self._goal)}` is reached", True
-        return None, False
+            return Finding(f"the goal `{name_of(self._goal)}` is reached", reached=True)
+        return None
 
 
 def _seen(number: int, is_up: bool, fields: Entries, events: Entries) -> SeenPeer:
@@ -93,7 +88,8 @@ def search(scenario: Resolved, request: Request) -> Result:
 def _result(scenario: Resolved, request: Request, answer: dict[str, Any], judge: _Judge) -> Result:
     result = Result.of(request, answer | {"is_simulated": request.method == "hunt"})
     result.add_gaps(sorted(judge.gaps), undecided=True)
-    if finding := result.finding:
+    if result.finding:
+        result.finding = finding = judge.findings.get(result.finding.says, result.finding)
         text, file, tables = answer["case"], scenario.file, tomllib.loads(answer["case"])
         order = tables.get("order", [])
         finding.path = order or [*tables.get("fault", ()), *tables.get("crash", ())]
@@ -102,10 +98,6 @@ def _result(scenario: Resolved, request: Request, answer: dict[str, Any], judge:
         finding.lines = lines or simulated.fault_lines(finding.path)
         finding.example = Case(text, file, None)
         finding.run = lambda: simulated.recorded(resolve(scenario.source.from_text(text, file)))
-        if isinstance(kind := judge.findings.get(finding.says, finding.reached), Exception):
-            finding.raised = kind
-        finding.violation = judge.violations.get(finding.says, finding.violation)
-        finding.reached = kind is True
     return result
 
 

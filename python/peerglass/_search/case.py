@@ -22,10 +22,9 @@ from peerglass._scenario.resolved import Resolved
 from peerglass._search.counterexample import lacks_invariant, misfit
 from peerglass._search.invariants import name_of
 from peerglass._search.story import shown
+from peerglass.swarm import Swarm
 
 _MARK, _VERSION = "# peerglass-case ", 1
-_STILL_FIT = ("raft", "Kademlia", "Discovery")
-"""The protocols whose cases of version 0.1.4 still fit, as its samples in `released/` show."""
 _TABLES = frozenset(ProtocolTables.__annotations__)
 
 
@@ -88,11 +87,18 @@ class Case(NamedTuple):
         if now.asks != before.asks:
             reasons.append("the scenario has other asks: use those of the saved run")
         is_early = "seeded_ties" in keys.keys() - tomllib.loads(self.text).keys()
-        if is_early and "order" not in keys and now.protocol not in _STILL_FIT:
+        if is_early and "order" not in keys and not _runs_as_in_0_1_4(case):
             reasons.append("an earlier version saved it, whose runs differ: hunt again")
         if not self.origin and "kademlia" in now.parameters.keys() - before.parameters.keys():
             reasons.append("it has no `kademlia`, and may need the default: add the table to it")
         return case, [*map(misfit, reasons)]
+
+
+def _runs_as_in_0_1_4(case: Resolved) -> bool:
+    """Returns whether `seeded_ties = false` restores that version's run, as in `released/`."""
+    if case.protocol is None:
+        return case.keys.get("protocol") == "raft"
+    return case.shares_files and not issubclass(case.protocol, Swarm)
 
 
 def as_text(case: Resolved) -> str:

@@ -40,6 +40,8 @@ class Counterexample(NamedTuple):
     """The nanoseconds after which the run violates an at-rest invariant."""
     seed: int | None
     """The seed of the keys and workloads, if the protocol has any."""
+    ends_in_cycle: bool = False
+    """Whether the last events are a livelock of `check`. That of a hunt follows its events."""
 
     def differences(self, invariants: Sequence[str], asks: Iterable[tuple[int, Any]]) -> list[str]:
         """Returns a gap for each difference from a scenario with these invariants and commands."""
@@ -77,7 +79,9 @@ def of_answer(request: Request, peers: int, answer: Mapping[str, Any]) -> Counte
     ]
     sent = _beginnings(shown(message) for it in path for _, message in it["sent"])
     inputs, invariant = _by_event(json.loads(script), texts), answer.get("invariant")
-    rest = answer["replays"], answer.get("violated_from", 0), request.plan_seed
+    may_cycle = request.method == "check" or request.ends_in_cycle
+    is_cycle = answer.get("cycle") is not None and may_cycle
+    rest = answer["replays"], answer.get("violated_from", 0), request.plan_seed, is_cycle
     return Counterexample(peers, model, script, inputs, sent, invariant, *rest)
 
 
@@ -97,7 +101,7 @@ def write(file: str | Path, example: Counterexample, story: list[str]) -> Path:
     """Writes one event in each line. `story` is for readers."""
     head = {"format": FORMAT, "version": VERSION, "peers": example.peers, "model": example.model}
     head |= {"invariant": example.invariant, "replays": example.replays, "sent": example.sent}
-    head["violated_from_ns"] = example.violated_from
+    head |= {"violated_from_ns": example.violated_from, "ends_in_cycle": example.ends_in_cycle}
     head |= {} if example.seed is None else {"seed": example.seed}
     events = [
         event if text is None else event | {"input": text}
@@ -163,9 +167,8 @@ def _parse(saved: dict[str, Any]) -> Counterexample:
         raise ValueError("its `violated_from_ns` is damaged")
     if not isinstance(seed := saved.get("seed"), int | None):
         raise ValueError("its `seed` is damaged")
-    return Counterexample(
-        peers, dict(saved["model"]), script, inputs, sent, invariant, replays, time, seed
-    )
+    rest = replays, time, seed, saved.get("ends_in_cycle") is True
+    return Counterexample(peers, dict(saved["model"]), script, inputs, sent, invariant, *rest)
 
 
 def _are_texts(value: Any) -> bool:

@@ -67,6 +67,7 @@ def recheck(scenario: Resolved, given: Found | str | Path, own: tuple[str, ...])
     else:
         request = Request("recheck", script=example.script, texts=(example.inputs, example.sent))
         request.replays, request.violated_from = example.replays or None, example.violated_from
+        request.ends_in_cycle = example.ends_in_cycle
         scenario = scenario if example.seed is None else scenario.but(seed=example.seed)
         result = run(scenario, request, example.model, False)
         asks = [(ask.peer, ask.command) for _, ask in request.asks]
