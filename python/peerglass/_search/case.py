@@ -19,7 +19,7 @@ from peerglass._native import PeerglassError
 from peerglass._scenario.file_form import keys_in
 from peerglass._scenario.protocol_keys import ProtocolTables
 from peerglass._scenario.resolved import Resolved
-from peerglass._search.counterexample import lacks_invariant, misfit
+from peerglass._search.counterexample import lacks_invariant, misfit, reading
 from peerglass._search.invariants import name_of
 from peerglass._search.story import shown
 from peerglass.swarm import Swarm
@@ -121,32 +121,20 @@ def is_case(file: Path) -> bool:
 
 def read(file: Path, is_built_in: bool) -> Case | None:
     """Reads a case. Returns `None` for a file of JSON, which holds the events of a class."""
-    failure = f"cannot read the counterexample {file}"
-    try:
-        text = _native.decode(file.read_bytes()) or ""
+    with reading(file, "a search of this protocol") as text:
         if text.lstrip().startswith("{") and not is_built_in:
             return None
         if "seed" not in tomllib.loads(text):
             raise ValueError("it has no `seed`")
         return Case(text, file if is_built_in else None, _origin_in(text.partition("\n")[0]))
-    except OSError as why:
-        raise PeerglassError(f"{failure}: {why.strerror}") from why
-    except ValueError as why:
-        remedy = "pass a file that a search of this protocol has written"
-        raise PeerglassError(f"{failure}: {why}: {remedy}") from None
 
 
 def _origin_in(line: str) -> Origin | None:
     if not line.startswith(_MARK):
         return None
-    match json.loads(line.removeprefix(_MARK)):
-        case {
-            "version": version,
-            "protocol": str(protocol),
-            "invariants": list(invariants),
-            "asks": list(asks),
-            "parameters": dict(parameters),
-        } if version == _VERSION:
+    head = json.loads(line.removeprefix(_MARK))
+    is_known = isinstance(head, dict) and head.get("version") == _VERSION
+    match [head.get(name) for name in Origin._fields] if is_known else None:
+        case [str(protocol), list(invariants), list(asks), dict(parameters)]:
             return Origin(protocol, invariants, asks, parameters)
-        case _:
-            raise ValueError("its first line is damaged, or of another version")
+    raise ValueError("its first line is damaged, or of another version")

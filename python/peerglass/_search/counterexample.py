@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
 
@@ -17,6 +18,7 @@ from peerglass._search.story import beginning, shown
 T = TypeVar("T")
 
 FORMAT, VERSION = "peerglass-counterexample", 1
+_MODEL = ("fifo", "permanent_crashes")
 
 _INPUT_IN_STORY = re.compile(
     r" *\d+  (?:p\d+'s timer (.*?) fires|p\d+ gets (?!the request )(.*?) from p\d+"
@@ -70,14 +72,14 @@ def lacks_invariant(name: str, key: str) -> str:
 
 def of_answer(request: Request, peers: int, answer: Mapping[str, Any]) -> Counterexample:
     """Returns the counterexample in the engine's answer."""
-    model = {"fifo": request.fifo, "permanent_crashes": request.permanent_crashes}
+    model = {name: getattr(request, name) for name in _MODEL}
     path, script = answer["path"], answer["script"]
     texts = [
         None if it["what"] in ("start", "crash", "unreachable") else shown(it["value"])
         for it in path
         if it["surprise"] != "partition"
     ]
-    sent = _beginnings(shown(message) for it in path for _, message in it["sent"])
+    sent = sorted({beginning(shown(message)) for it in path for _, message in it["sent"]})
     inputs, invariant = _by_event(json.loads(script), texts), answer.get("invariant")
     may_cycle = request.method == "check" or request.ends_in_cycle
     is_cycle = answer.get("cycle") is not None and may_cycle
@@ -91,10 +93,6 @@ def _by_event(events: list[dict[str, Any]], texts: Iterable[str | None]) -> list
     return [
         None if it["what"] in ("partition", "heal", "wait") else next(rest, None) for it in events
     ]
-
-
-def _beginnings(texts: Iterable[str]) -> list[str]:
-    return sorted(set(map(beginning, texts)))
 
 
 def write(file: str | Path, example: Counterexample, story: list[str]) -> Path:
@@ -122,35 +120,34 @@ def load(
     file: str | Path, name: str, version: int, parse: Callable[[dict[str, Any]], T], *, writer: str
 ) -> T:
     """Reads a counterexample of the format `name`. `parse` raises `ValueError` if it is damaged."""
+    with reading(file, f"`{writer}`") as text:
+        saved = json.loads(text)
+        if not isinstance(saved, dict) or saved.get("format") != name:
+            hint = " (`World.recheck` reads those of `World.hunt`)" if name == FORMAT else ""
+            raise ValueError(f"its `format` is not {name}{hint}")
+        if (found := saved.get("version")) != version:
+            raise ValueError(f"it has version {found!r}, and this package reads {version}")
+        return parse(saved)
+
+
+@contextmanager
+def reading(file: str | Path, writer: str) -> Iterator[str]:
+    """Yields the text of any counterexample, and explains an error of the block that parses it."""
     failure = f"cannot read the counterexample {file}"
     try:
-        return parse(_members(_native.decode(Path(file).read_bytes()) or "", name, version))
+        yield _native.decode(Path(file).read_bytes()) or ""
     except OSError as why:
         raise PeerglassError(f"{failure}: {why.strerror}") from why
     except (PeerglassError, ValueError, RecursionError) as why:
-        raise PeerglassError(f"{failure}: {why}: pass a file that `{writer}` has written") from None
-
-
-def _members(text: str, name: str, version: int) -> dict[str, Any]:
-    try:
-        saved = json.loads(text)
-    except json.JSONDecodeError as why:
-        raise ValueError(f"line {why.lineno} is not JSON ({why.msg})") from why
-    if not isinstance(saved, dict) or saved.get("format") != name:
-        hint = " (`World.recheck` reads those of `World.hunt`)" if name == FORMAT else ""
-        raise ValueError(f"its `format` is not {name}{hint}")
-    if (found := saved.get("version")) != version:
-        raise ValueError(f"it has version {found!r}, and this package reads {version}")
-    return saved
+        if isinstance(why, json.JSONDecodeError):
+            why = f"line {why.lineno} is not JSON ({why.msg})"
+        raise PeerglassError(f"{failure}: {why}: pass a file that {writer} has written") from None
 
 
 def _parse(saved: dict[str, Any]) -> Counterexample:
     peers, model, events = (saved.get(name) for name in ("peers", "model", "events"))
-    is_model = isinstance(model, dict) and {it: type(value) for it, value in model.items()} == {
-        "fifo": bool,
-        "permanent_crashes": bool,
-    }
-    if type(peers) is not int or not is_model or not events:
+    types = isinstance(model, dict) and {name: type(it) for name, it in model.items()}
+    if type(peers) is not int or types != dict.fromkeys(_MODEL, bool) or not events:
         raise ValueError("its `peers`, `model` or `events` are missing or damaged")
     script = json.dumps(events)
     _native.check_script(script)
@@ -180,6 +177,6 @@ def _from_story(events: Any, story: Any) -> tuple[list[str | None], list[str], s
     lines: list[str] = story if _are_texts(story) else []
     matches = (_INPUT_IN_STORY.match(it) for it in lines if not it.endswith("fault: partition"))
     texts = [it[it.lastindex] if it.lastindex else None for it in matches if it]
-    sent = _beginnings(text for it in lines for text in re.findall(r"sends (.*?) to p\d", it))
+    sent = re.findall(r"sends (.*?) to p\d", "\n".join(lines))
     violated = re.match(r"the invariant `(.*?)` is violated", "".join(lines[:1]))
     return _by_event(events, texts), sent, violated[1] if violated else None

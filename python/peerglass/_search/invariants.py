@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from types import FunctionType, MemberDescriptorType, MethodType, ModuleType, SimpleNamespace
 from typing import Any, NamedTuple
 
-from peerglass._native import PeerglassError
+from peerglass._native import PeerglassError, judge_world
 from peerglass._search import probes
 from peerglass._search.result import Result
 from peerglass._world.frames import is_users_module
@@ -211,13 +211,10 @@ class Watch:
 
 def _is_violated(invariant: Any, world: World) -> bool:
     try:
-        verdict = invariant(world)
+        return judge_world([invariant], world)[0] is not None
     except Exception as why:
-        # The search has skipped one that reads what its worlds lack, such as `world.now`.
+        # The search has skipped one that reads what its worlds lack, such as `world.history`.
         return not isinstance(why, PeerglassError)
-    holds = verdict[0] if isinstance(verdict, tuple) and len(verdict) == 2 else verdict
-    # By name, because NumPy has its own.
-    return type(holds).__name__ in ("bool", "bool_") and not holds
 
 
 def name_of(invariant: Any) -> str:
@@ -249,11 +246,10 @@ def _places(invariant: Any, most: int) -> Iterator[Place]:
     for function in _functions(invariant):
         code, cells = function.__code__, function.__closure__ or ()
         variables = [_item(function.__globals__, name) for name in probes.names(code)]
-        variables += map(_cell, cells)
+        variables += (_attribute(cell, "cell_contents") for cell in cells)
         yield from variables
         values += (value for place in variables for value in _values(place))
-        parameters = inspect.signature(function, follow_wrapped=False).parameters.values()
-        values += (it.default for it in parameters)
+        values += function.__defaults__, function.__kwdefaults__
     seen = set[int]()
     for value in values:
         if len(seen) == most:
@@ -281,28 +277,23 @@ def _item(table: dict[str, Any], name: str) -> Place:
     )
 
 
-def _cell(cell: Any) -> Place:
-    def read() -> list[Any]:
-        with suppress(ValueError):  # not assigned yet
-            return [cell.cell_contents]
+def _attribute(owner: Any, name: str) -> Place:
+    def read() -> Contents:
+        with suppress(AttributeError, ValueError):  # a slot or a cell that is not assigned yet
+            return [getattr(owner, name)]
         return []
 
-    return Place((id(cell), ""), read, lambda old: old and setattr(cell, "cell_contents", old[0]))
+    def write(old: Contents) -> None:
+        return setattr(owner, name, old[0]) if old else delattr(owner, name)
+
+    return Place((id(owner), name), read, write)
 
 
 def _slots(value: Any) -> list[Place]:
     """Returns the attributes that a user's object keeps in `__slots__`."""
-
-    def place(name: str) -> Place:
-        return Place(
-            (id(value), name),
-            lambda: [getattr(value, name)] if hasattr(value, name) else [],
-            lambda old: setattr(value, name, old[0]) if old else delattr(value, name),
-        )
-
     owners = [it for it in type(value).__mro__ if "__slots__" in vars(it) and _is_users(it)]
     members = (pair for owner in owners for pair in vars(owner).items())
-    return [place(name) for name, it in members if isinstance(it, MemberDescriptorType)]
+    return [_attribute(value, name) for name, it in members if isinstance(it, MemberDescriptorType)]
 
 
 def _contents(value: Any) -> Place | None:
@@ -330,9 +321,7 @@ def _contents(value: Any) -> Place | None:
     if numpy and type(value) is numpy.ndarray and not value.dtype.hasobject:
         return place(
             lambda: [value.tobytes()],
-            lambda old: numpy.copyto(
-                value, numpy.frombuffer(old[0], value.dtype).reshape(value.shape)
-            ),
+            lambda old: setattr(value, "flat", numpy.frombuffer(old[0], value.dtype)),
         )
     if type(value) in _PLAIN_METACLASSES and _is_users(value):
         return place(
@@ -365,11 +354,7 @@ def _functions(invariant: Any) -> list[FunctionType]:
     """Returns the user's code behind an invariant, with what that calls in its module."""
     while isinstance(invariant, functools.partial):
         invariant = invariant.func
-    first = (
-        getattr(invariant, "__func__", invariant)
-        if inspect.isroutine(invariant)
-        else type(invariant).__call__
-    )
-    if not isinstance(first, FunctionType):
+    code = invariant if inspect.isroutine(invariant) else type(invariant).__call__
+    if not isinstance(first := probes.function_of(code), FunctionType) or not _is_users(first):
         return []
-    return [it for it in probes.used_by([first]) if isinstance(it, FunctionType) and _is_users(it)]
+    return [it for it in probes.used_by([first]) if isinstance(it, FunctionType)]

@@ -9,7 +9,9 @@ from __future__ import annotations
 import contextlib
 import dis
 import functools
+import gc
 import itertools
+import pickle
 import random
 import sys
 from collections import deque
@@ -101,12 +103,7 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
         name = type(value).__name__
         if name == "SimpleQueue" or (name.endswith("Queue") and hasattr(value, "mutex")):
             return f"a {name}, {cannot}: use a list with `heapq`, or a `collections.deque`"
-        if isinstance(value, dict):
-            pending += value.values()
-        elif isinstance(value, list | tuple | set | frozenset | deque):
-            pending += value
-        else:
-            pending += getattr(value, "__dict__", {}).values()
+        pending += gc.get_referents(value)
     return None
 
 
@@ -143,14 +140,9 @@ def used_by(classes: Sequence[type | FunctionType]) -> list[type | FunctionType]
     return owners
 
 
-def _rng_state(value: Any) -> Any:
-    if type(value) is random.Random:
-        return value.getstate()
-    if type(value).__module__.startswith("numpy.random"):
-        # A `Generator` has a bit generator, and a `RandomState` a method.
-        state = getattr(getattr(value, "bit_generator", None), "state", None)
-        return value.get_state(legacy=False) if hasattr(value, "get_state") else state
-    return None
+def _rng_state(value: Any) -> bytes | None:
+    is_rng = type(value) is random.Random or type(value).__module__.startswith("numpy.random")
+    return pickle.dumps(value) if is_rng else None
 
 
 def may_reach_numpy(protocols: Sequence[type[Protocol]]) -> bool:
@@ -228,13 +220,12 @@ def _is_time_or_cx(value: Any) -> bool:
 def system_inputs(protocols: Sequence[type[Protocol]]) -> Iterator[set[str]]:
     """Yields a set that gets a gap for each clock and RNG of the system that the block reads."""
     gaps: set[str] = set()
-    own = _own_classes(protocols)
     with contextlib.ExitStack() as stack:
         if remote := stand_ins(protocols):
             request = vars(remote[0])["__peerglass_channel__"].request
             request("watch", remote)
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
-        owners = {owner: _variables(owner) for owner in used_by(own)}
+        owners = {owner: _variables(owner) for owner in used_by(_own_classes(protocols))}
         stack.enter_context(watching(owners, gaps))
         yield gaps
 
@@ -257,22 +248,20 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
     if isinstance(owner, type):
         attributes = {} if issubclass(owner, Enum) else vars(owner)
         return {
-            f"{owner.__name__}.{name}": _function_of(value)
+            f"{owner.__name__}.{name}": function_of(value)
             for name, value in attributes.items()
             if not name.startswith("__") or isinstance(value, FunctionType)
         }
     code, module = owner.__code__, owner.__globals__
     variables = {name: module[name] for name in names(code) if name in module}
     for name, cell in zip(code.co_freevars, owner.__closure__ or (), strict=True):
-        try:
+        with contextlib.suppress(ValueError):  # not assigned yet
             variables[name] = cell.cell_contents
-        except ValueError:  # not assigned yet
-            continue
     variables[f"{owner.__qualname__}.__defaults__"] = (owner.__defaults__, owner.__kwdefaults__)
     return variables
 
 
-def _function_of(member: Any) -> Any:
+def function_of(member: Any) -> Any:
     """Returns the function behind a property or a static or class method, or else `member`."""
     if isinstance(member, property):
         return member.fget
