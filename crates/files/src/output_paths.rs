@@ -3,13 +3,18 @@
 use std::path::Path;
 use std::{fs, io};
 
+use peerglass_store::internal::is_system_entry;
+
 use crate::error::{Code, Error, While};
 use crate::text::name;
 
-/// Returns whether `target` is missing or an empty directory.
+/// Returns whether `target` is missing, an empty directory or an empty disk.
 pub(crate) fn is_vacant(target: &Path) -> bool {
+    let is_ignored = |entry: io::Result<fs::DirEntry>| {
+        entry.is_ok_and(|it| is_system_entry(target, &it.file_name()))
+    };
     target.try_exists().is_ok_and(|exists| !exists)
-        || target.read_dir().is_ok_and(|mut it| it.next().is_none())
+        || target.read_dir().is_ok_and(|mut it| it.all(is_ignored))
 }
 
 /// Returns whether two paths, which need not exist, lead to the same name in the same directory.

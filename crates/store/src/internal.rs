@@ -15,6 +15,7 @@ use crate::saved::{SavedError, SavedFile};
 use crate::source::{Local, ReadError};
 
 pub use crate::download::plan::Selection;
+pub use crate::paths::is_system_entry;
 pub use crate::platform::names::{for_windows, storable_name};
 pub use crate::platform::{Lock, flush_path, free_space, lasting_identity, sync_all};
 

@@ -1,6 +1,6 @@
 //! Paths in and beside a destination. No function here follows a symbolic link inside it.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -74,6 +74,12 @@ pub(crate) fn is_directory(path: &Path) -> bool {
 pub(crate) fn is_mount_point(path: &Path) -> bool {
     let disk = |path: &Path| Some(identity(path, &path.metadata().ok()?)?.0);
     is_directory(path) && path.parent().is_none_or(|up| disk(up) != disk(path))
+}
+
+/// Returns whether the entry `name` of `directory` belongs to the file system, and not to a user.
+#[must_use]
+pub fn is_system_entry(directory: &Path, name: &OsStr) -> bool {
+    name == "lost+found" && directory.canonicalize().is_ok_and(|it| is_mount_point(&it))
 }
 
 /// Returns whether every ancestor of `subpath` in `base` is a directory.

@@ -232,3 +232,26 @@ fn a_named_path_is_shared_with_a_warning_although_it_is_excluded() {
         );
     }
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_disk_with_only_lost_and_found_counts_as_empty() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let disks = ["plain", "kept"].map(|it| pupil.path(it));
+    let [Some(_plain), Some(_kept)] = disks.each_ref().map(|it| Small::mount(it, 2048)) else {
+        return test_support::skip(WHY);
+    };
+    for folder in ["plain", "kept", "mine"] {
+        std::fs::create_dir_all(pupil.path(folder).join("lost+found")).unwrap();
+    }
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    run(&pupil, &["get", field(&shared, "ticket"), "-o", "mine"]).fails(1, &["exists already"]);
+    pupil.fetch(&shared, "plain");
+    let _keeper = node(&pupil, &[]);
+    keep(&pupil, &["teacher/course", "-o", "kept"]).fine();
+    wait_until_complete(&pupil);
+    for disk in &disks {
+        assert!(disk.join("sheet").exists() && disk.join("lost+found").exists());
+    }
+}

@@ -15,7 +15,7 @@ use super::output::{ExistingEntry, Location, Output};
 use super::plan::Role;
 use super::{DownloadError, PartCheck};
 use crate::error::IoContext;
-use crate::paths::under;
+use crate::paths::{is_system_entry, under};
 use crate::platform::open_for_reading;
 use crate::unixfs::Node;
 use crate::{Cid, DiskStore, StorageError, export};
@@ -42,7 +42,9 @@ impl Output {
             _ => return,
         };
         let names: BTreeSet<&[u8]> = entries.iter().map(|entry| &entry.name[..]).collect();
-        let is_known = |name: &OsString| names.contains(name.as_encoded_bytes());
+        let is_known = |name: &OsString| {
+            names.contains(name.as_encoded_bytes()) || is_system_entry(&self.out, name)
+        };
         self.may_add = list(&self.out).iter().all(is_known) || self.is_other_version(cid, store);
     }
 
