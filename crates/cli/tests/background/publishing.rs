@@ -255,3 +255,39 @@ fn a_disk_with_only_lost_and_found_counts_as_empty() {
         assert!(disk.join("sheet").exists() && disk.join("lost+found").exists());
     }
 }
+
+#[test]
+fn keeping_a_folder_inside_its_copy_names_the_commands_that_keep_the_copy() {
+    let (teacher, pupil, stranger) = (Home::new(), Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    teacher.write("course/sheet", "the second week");
+    let shared = share(&teacher, &["course", "--publish"]).fine().json();
+    let _keeper = node(&pupil, &[&joining(&teacher)]);
+    let flags = format!("{} {}", joining(&teacher), ALONE.join(" "));
+    let keep_inside = |source: &str| {
+        let line = format!("cd course; peerglass get --yes --keep {source} {flags}");
+        let printed = pupil.shell(&line).end().fine().err;
+        let warning = printed.lines().find(|it| it.contains("goes inside"));
+        warning.map(str::to_owned)
+    };
+    for source in [
+        field(&shared, "ticket"),
+        field(&shared, "code"),
+        "teacher/course",
+    ] {
+        let warning = keep_inside(source).unwrap();
+        wait_until_complete(&pupil);
+        let inner = field(&kept(&pupil)[0], "path").to_owned();
+        let parts = Vec::from_iter(warning.split('`'));
+        pupil.shell(parts[1]).end().fine();
+        std::fs::remove_dir_all(inner).unwrap();
+        pupil.shell(parts[3]).end().fine();
+        wait_until_complete(&pupil);
+        assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
+        pupil.run(&["unshare", "course"]).fine();
+    }
+    stranger.write("course/other", "1");
+    let (_sharing, other) = stranger.share(&["course"]);
+    assert_eq!(keep_inside(field(&other, "ticket")), None);
+}

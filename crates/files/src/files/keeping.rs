@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use peerglass_node::codes::Code as ShortCode;
 use peerglass_node::internal::CodeExt;
 use peerglass_store::internal::storable_name;
+use peerglass_store::update::Records;
 
 use super::{Files, push_to};
 use crate::codes::query::Query;
@@ -13,6 +14,7 @@ use crate::codes::session::Session;
 use crate::error::{Code, Error, While};
 use crate::follow::followed::{load_followed, published_name};
 use crate::get::{Fetched, Fetcher};
+use crate::hint::Hint;
 use crate::kept::{KeepRequest, Kept};
 use crate::options::get::GetOptions;
 use crate::output_paths::is_folder;
@@ -28,7 +30,11 @@ use crate::text::name;
 const KEEPING: &str = "keep the download";
 
 /// Downloads that were checked and are ready to be handed over.
-pub struct Handover(Vec<KeepRequest>);
+pub struct Handover {
+    requests: Vec<KeepRequest>,
+    /// Whether the user has named no target.
+    has_default_targets: bool,
+}
 
 impl Files {
     /// Hands the downloads of `query` to the running node, without waiting for their content.
@@ -66,34 +72,84 @@ impl Files {
                 let why = "the daemon cannot write to standard output: give -o a path";
                 return Err(Error::new(Code::Usage, KEEPING, why));
             }
-            Ok(Handover(match query {
+            let requests = match query {
                 Query::Other(source) => vec![files.request(source, out, None, &options)?],
                 Query::Code(code, path) => {
                     (files.requests_of_code(&code, &path, out, &options, accept)).await?
                 }
-            }))
+            };
+            Ok(Handover {
+                requests,
+                has_default_targets: out.is_none(),
+            })
         })
     }
 
     /// Hands the downloads to the node that serves the directory.
     pub(crate) fn hand_over(
         &self,
-        Handover(requests): Handover,
+        handover: Handover,
         daemon: Daemon,
         emit: Emit<'_, Kept>,
     ) -> Result<(), Error> {
-        for (index, request) in requests.into_iter().enumerate() {
+        for (index, request) in handover.requests.into_iter().enumerate() {
+            let warning = handover
+                .has_default_targets
+                .then(|| self.nesting_warning(&request));
             let reply = self.dir.query(&Request::Keep(request));
             if reply.is_err() && daemon == Daemon::Started && index == 0 {
                 self.dir.ask(&Request::Stop)?;
             }
             let reply = reply.map_err(|why| explain_old_daemon(why, KEEPING))?;
             reply.into_iter().try_for_each(&mut *emit)?;
+            if let Some(warning) = warning.flatten() {
+                self.dir.reporter.warn(warning);
+            }
         }
         if daemon == Daemon::Started {
             report_unserved(&self.dir)?;
         }
         Ok(())
+    }
+
+    /// Returns a warning if `request` puts a whole share inside what may be a copy of it. A ticket
+    /// names no folder, and an update removes files, so only the user can choose that copy.
+    fn nesting_warning(&self, request: &KeepRequest) -> Option<String> {
+        let followed = load_followed(&self.dir).ok()?;
+        let (sender, root, is_whole) = match published_name(&followed, &request.source).ok()? {
+            Some((publisher, path)) => (
+                publisher.info().map(|it| it.id.to_bytes()),
+                None,
+                !path.contains('/'),
+            ),
+            None => {
+                let Source {
+                    root, path, ticket, ..
+                } = Source::parse(&request.source).ok()?;
+                (
+                    ticket.map(|it| it.peer.to_bytes()),
+                    Some(root),
+                    path.is_empty(),
+                )
+            }
+        };
+        if !is_whole || request.is_selection() {
+            return None;
+        }
+        let (records, target) = (Records::new(self.dir.path()), request.target.path());
+        let outer = target.ancestors().skip(1).find(|folder| {
+            let record = records.load(folder);
+            root.is_some_and(|it| record.is_of(&it))
+                || sender.is_some() && record.origin().sender == sender
+        })?;
+        let unshare = Hint::new("unshare").arg(&target);
+        let keep = Hint::new("get").switch("--keep").switch("--update");
+        let keep = keep.arg(&request.source).flag("-o", outer);
+        Some(format!(
+            "this copy goes inside the earlier download {}: if both are the same folder, run \
+             `{unshare}`, delete the inner copy, and run `{keep}`",
+            name(outer)
+        ))
     }
 
     async fn requests_of_code(

@@ -190,6 +190,12 @@ impl Record {
             && !(self.destination.is_dir() && self.remaining_names().is_empty())
     }
 
+    /// Returns the source of the version that was delivered last.
+    #[must_use]
+    pub fn origin(&self) -> &Origin {
+        &self.origin
+    }
+
     /// Prepares a walk that reuses the inner nodes stored in this record.
     #[must_use]
     pub fn walk(&self, root: Cid, filter: Option<Arc<dyn Filter>>) -> Walk {
