@@ -291,3 +291,18 @@ fn keeping_a_folder_inside_its_copy_names_the_commands_that_keep_the_copy() {
     let (_sharing, other) = stranger.share(&["course"]);
     assert_eq!(keep_inside(field(&other, "ticket")), None);
 }
+
+#[test]
+fn a_renamed_folder_is_looked_for_only_in_what_is_shared() {
+    let teacher = Home::new();
+    teacher.write("course/key", "1");
+    teacher.write("term/old/sheet", "22");
+    let _daemon = node(&teacher, &[]);
+    share(&teacher, &["course", "--exclude", "key"]).fine();
+    std::fs::rename(teacher.path("course"), teacher.path("term/old/maths")).unwrap();
+    let whole = share(&teacher, &["term"]).fine();
+    assert!(whole.err.contains("maths (key) apply"), "{whole:#?}");
+    assert_eq!(whole.json()["bytes"], 2);
+    let part = share(&teacher, &["term", "--exclude", "/old/"]).fine();
+    assert!(!part.err.contains("(key) apply"), "{part:#?}");
+}

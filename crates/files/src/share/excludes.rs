@@ -5,18 +5,15 @@
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
-use peerglass_store::ImportOptions;
-use peerglass_store::import::measure_except;
 use peerglass_store::internal::lasting_identity;
 
 use super::moved::patterns_for_moved;
-use super::sharing;
+use super::walk::has_entry;
 use crate::data_dir::DataDir;
-use crate::error::{Code, Error, While};
+use crate::error::{Code, Error};
 use crate::options::share::ShareOptions;
 use crate::patterns::{check_excludes, excluder};
 use crate::raw_path::RawPath;
@@ -127,28 +124,27 @@ impl Excludes {
             .map_or(&[], Vec::as_slice)
     }
 
-    /// Returns the folders above and below `top` that may have patterns.
-    fn relatives(&self, top: &Path) -> BTreeSet<PathBuf> {
+    /// Returns the folders above `top`, and those that were shared with patterns below it.
+    pub(super) fn relatives(&self, top: &Path) -> BTreeSet<PathBuf> {
         let saved = self.0.excludes.iter().map(|(folder, _)| folder.path());
         let mut all = BTreeSet::from_iter(saved.chain(top.ancestors().map(Path::to_owned)));
-        let mut known = self.0.identities.iter();
-        let has_moved = known.any(|(at, it, _)| lasting_identity(&at.path()).as_ref() != Some(it));
-        let mut stack = Vec::from_iter(has_moved.then(|| top.to_owned()));
-        while let Some(folder) = stack.pop() {
-            let entries = folder.read_dir().into_iter().flatten().flatten();
-            let below = entries.filter(|it| it.file_type().is_ok_and(|kind| kind.is_dir()));
-            stack.extend(below.map(|it| it.path()));
-            all.insert(folder);
-        }
         all.retain(|it| it != top && overlap(it, top) && it.is_dir());
         all
     }
 
-    /// Returns the shared folders above and below `path` with their patterns, unless the patterns
-    /// `given` lift them.
+    /// Returns whether `folder` was shared with patterns, at any path.
+    pub(super) fn recognizes(&self, folder: &Path) -> bool {
+        let known = &self.0.identities;
+        !known.is_empty()
+            && lasting_identity(folder).is_some_and(|id| known.iter().any(|it| it.1 == id))
+    }
+
+    /// Returns those `relatives` of `path` that have patterns, with their patterns, unless the
+    /// patterns `given` lift them.
     pub(super) fn inherit(
         &self,
         path: &Path,
+        relatives: &BTreeSet<PathBuf>,
         given: &[String],
         reporter: &Reporter,
     ) -> Result<Vec<(RawPath, Vec<String>)>, Error> {
@@ -157,24 +153,24 @@ impl Excludes {
             return Ok(inherited);
         }
         let canonical = resolved(path);
-        for folder in self.relatives(&canonical) {
-            let patterns @ [_, ..] = self.of(&folder) else {
+        for folder in relatives {
+            let patterns @ [_, ..] = self.of(folder) else {
                 continue;
             };
-            let moved = patterns_for_moved(&folder, patterns, &self.0.excluded)?;
+            let moved = patterns_for_moved(folder, patterns, &self.0.excluded)?;
             let patterns = [patterns, &moved].concat();
-            let excludes = excluder(&folder, &patterns)?;
+            let excludes = excluder(folder, &patterns)?;
             let path = name(path);
             let effect = match canonical.ancestors().any(|up| excludes(up, up.is_dir())) {
                 true => format!("exclude {path}, {NAMED}"),
                 false if !canonical.is_dir() => continue,
                 false => format!("apply to {path} too: --exclude '{INCLUDE_ALL}' shares all of it"),
             };
-            let (share, listed) = (name(&folder), one_line(patterns.join(", ")));
+            let (share, listed) = (name(folder), one_line(patterns.join(", ")));
             reporter.warn(format_args!(
                 "the patterns of the share {share} ({listed}) {effect}"
             ));
-            inherited.push((RawPath::of(&folder), patterns));
+            inherited.push((RawPath::of(folder), patterns));
         }
         Ok(inherited)
     }
@@ -275,20 +271,12 @@ fn location(path: &Path) -> PathBuf {
 /// Returns whether `pattern` matches an entry below one of `paths`, even one that is left out for
 /// another reason.
 fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
-    let everything = ImportOptions {
-        hidden: true,
-        ..ImportOptions::default()
-    };
-    let found = AtomicBool::new(false);
     for path in paths {
-        let matches = excluder(path, &[pattern.to_owned()])?;
-        // Skipping every entry after the first match ends the walk.
-        let skips = |entry: &Path, is_directory: bool| {
-            found.fetch_or(matches(entry, is_directory), Ordering::Relaxed)
-        };
-        measure_except(path, &everything, &skips).blaming_input(sharing)?;
+        if has_entry(path, |_, _| false, excluder(path, &[pattern.to_owned()])?)? {
+            return Ok(true);
+        }
     }
-    Ok(found.into_inner())
+    Ok(false)
 }
 
 /// Warns that `pattern` matches nothing. Fails instead if the pattern is anchored, and therefore

@@ -7,19 +7,21 @@ mod once;
 mod others;
 pub(crate) mod outcome;
 pub(crate) mod plan;
+mod walk;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use peerglass_node::internal::NodeExt;
 use peerglass_node::{Network, Node, Ticket};
-use peerglass_store::import::measure_except;
 use peerglass_store::update::is_bin;
 use peerglass_store::{Cid, HashKind, ImportOptions, parse_cid, unixfs};
 
 use self::excludes::Excludes;
 use self::listing::Listing;
 use self::outcome::{Protected, Share};
+use self::walk::walk;
 use crate::error::{Code, Error, While};
 use crate::offer::Offer;
 use crate::options::Options;
@@ -56,22 +58,35 @@ impl ShareRequest {
                 why,
             ));
         }
-        let request = Self {
+        let relatives = saved.relatives(&resolved(path));
+        let mut request = Self {
             path: RawPath::absolute(path),
             hash: options.hash,
             hidden: options.hidden,
             exclude: saved.choose(path, &options.exclude, reporter)?,
-            inherited: saved.inherit(path, &options.exclude, reporter)?,
+            inherited: saved.inherit(path, &relatives, &options.exclude, reporter)?,
             permissions: options.permissions,
             times: options.times,
             bytes: 0,
             once: None,
             swarm: node.swarm,
         };
-        let import = request.import_options(node.network);
-        let bytes =
-            measure_except(path, &import, &request.excluder(path)?).blaming_input(sharing)?;
-        Ok(Self { bytes, ..request })
+        // Measuring also finds renamed folders. A search of its own would slow down every share
+        // after such a folder is deleted, because that looks like a rename.
+        let (excludes, mut found) = (request.excluder(path)?, BTreeSet::new());
+        request.bytes = walk(path, options.hidden, |entry, is_directory| {
+            let is_excluded = excludes(entry, is_directory);
+            if is_directory && !is_excluded && saved.recognizes(entry) {
+                found.insert(resolved(entry));
+            }
+            is_excluded
+        })?;
+        let renamed = saved.inherit(path, &(&found - &relatives), &options.exclude, reporter)?;
+        if !renamed.is_empty() {
+            request.inherited.extend(renamed);
+            request.bytes = walk(path, options.hidden, request.excluder(path)?)?;
+        }
+        Ok(request)
     }
 
     /// Returns a test for whether an entry below `path` is left out of the share.

@@ -1,13 +1,11 @@
 //! Keeps an excluded entry excluded after it has moved to where no pattern matches it.
 
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
-use peerglass_store::ImportOptions;
-use peerglass_store::import::measure_except;
 use peerglass_store::internal::lasting_identity;
 
-use crate::error::{Error, While};
+use super::walk::walk;
+use crate::error::Error;
 use crate::patterns::{excluder, literal};
 use crate::raw_path::RawPath;
 
@@ -23,8 +21,8 @@ pub(super) fn patterns_for_moved(
     if moved.is_empty() {
         return Ok(Vec::new());
     }
-    let (excludes, found) = (excluder(folder, patterns)?, Mutex::new(Vec::new()));
-    let skips = |entry: &Path, is_directory: bool| {
+    let (excludes, mut found) = (excluder(folder, patterns)?, Vec::new());
+    walk(folder, true, |entry, is_directory| {
         if excludes(entry, is_directory) {
             return true;
         }
@@ -32,21 +30,10 @@ pub(super) fn patterns_for_moved(
         let was = moved.iter().find(|(_, it)| identity.as_ref() == Some(it));
         let is_moved =
             was.is_some_and(|(at, _)| is_directory || at.file_name() == entry.file_name());
-        let pattern = entry
-            .strip_prefix(folder)
-            .ok()
-            .filter(|_| is_moved)
-            .map(literal);
-        found
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .extend(pattern);
+        if is_moved {
+            found.extend(entry.strip_prefix(folder).map(literal));
+        }
         is_moved
-    };
-    let everything = ImportOptions {
-        hidden: true,
-        ..ImportOptions::default()
-    };
-    measure_except(folder, &everything, &skips).blaming_input(super::sharing)?;
-    Ok(found.into_inner().unwrap_or_else(PoisonError::into_inner))
+    })?;
+    Ok(found)
 }
