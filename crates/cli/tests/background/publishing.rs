@@ -306,3 +306,51 @@ fn a_renamed_folder_is_looked_for_only_in_what_is_shared() {
     let part = share(&teacher, &["term", "--exclude", "/old/"]).fine();
     assert!(!part.err.contains("(key) apply"), "{part:#?}");
 }
+
+#[test]
+fn a_warning_about_a_pattern_says_what_is_wrong_with_it() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    let cases: [(&[&str], u64, Option<&str>); 9] = [
+        (&["/key/*", "!/key/a"], 3, None),
+        (&["*", "!sheet"], 2, None),
+        (&["/key/", "!/key/a"], 2, Some("has no effect")),
+        (&["/key/*", "!/key/b"], 2, Some("has no effect")),
+        (&["!/key/a", "/key/*"], 2, Some("has no effect")),
+        (&["!sheet"], 3, Some("has no effect")),
+        (&["*"], 0, Some("leave no data")),
+        (&["key\nsheet"], 3, Some("each of its lines")),
+        (&["key\rsheet"], 3, Some("each of its lines")),
+    ];
+    for (number, (patterns, bytes, expected)) in cases.into_iter().enumerate() {
+        let folder = format!("course{number}");
+        teacher.write(&format!("{folder}/key/a"), "1");
+        teacher.write(&format!("{folder}/sheet"), "22");
+        let mut arguments = vec![folder.as_str()];
+        arguments.extend(patterns.iter().flat_map(|it| ["--exclude", *it]));
+        let shared = share(&teacher, &arguments).fine();
+        assert_eq!(shared.json()["bytes"], bytes, "{shared:#?}");
+        for words in [
+            "has no effect",
+            "leave no data",
+            "each of its lines",
+            "you have named it",
+        ] {
+            assert_eq!(
+                shared.err.contains(words),
+                expected == Some(words),
+                "{shared:#?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_listing_does_not_look_like_a_failed_download_to_the_sender() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    run(&pupil, &["get", "--list", field(&shared, "ticket")]).fine();
+    until("the status explains it", || {
+        teacher.out(&["status"]).contains("listed or fetched files")
+    });
+}

@@ -60,7 +60,10 @@ impl Excludes {
         for path in paths {
             check_excludes(path, given)?;
             let named = location(path);
-            if excluder(named.parent().unwrap_or(&named), given)?(&named, path.is_dir()) {
+            let mut specific = given.clone();
+            // For a folder, `*` means its entries.
+            specific.retain(|it| !(path.is_dir() && matches_every_name(it)));
+            if excluder(named.parent().unwrap_or(&named), &specific)?(&named, path.is_dir()) {
                 dir.reporter
                     .warn(format_args!("--exclude matches {}, {NAMED}", name(path)));
             }
@@ -82,7 +85,10 @@ impl Excludes {
         reporter: &Reporter,
     ) -> Result<Vec<String>, Error> {
         let saved = self.of(path);
-        if !path.is_dir() || includes_all(given) {
+        if !path.is_dir() {
+            return Ok(given.to_vec());
+        } else if includes_all(given) {
+            warn_of_unused_exceptions(path, &[], given, reporter)?;
             return Ok(given.to_vec());
         }
         let unrepeated = Vec::from_iter(saved.iter().filter(|it| !given.contains(it)).cloned());
@@ -103,7 +109,9 @@ impl Excludes {
                 word(format!("!{pattern}"))
             ));
         }
-        Ok(merge(&[saved, &moved].concat(), given))
+        let earlier = [saved, &moved].concat();
+        warn_of_unused_exceptions(path, &earlier, given, reporter)?;
+        Ok(merge(&earlier, given))
     }
 
     /// Returns the saved patterns of the folder at `path`, which may have been renamed since.
@@ -279,6 +287,43 @@ fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
     Ok(false)
 }
 
+/// Warns of each exception among the patterns `given` that neither lifts one of the `earlier`
+/// patterns, nor brings an excluded entry of `path` back.
+fn warn_of_unused_exceptions(
+    path: &Path,
+    earlier: &[String],
+    given: &[String],
+    reporter: &Reporter,
+) -> Result<(), Error> {
+    let mut exclusions = [earlier, given].concat();
+    exclusions.retain(|it| !is_negation(it));
+    for exception in given
+        .iter()
+        .filter(|it| is_negation(it) && *it != INCLUDE_ALL)
+    {
+        if earlier.iter().any(|it| *it == exception[1..]) {
+            continue;
+        }
+        let without = excluder(path, &exclusions)?;
+        let with = excluder(
+            path,
+            &[&exclusions[..], std::slice::from_ref(exception)].concat(),
+        )?;
+        let is_back = |entry: &Path, is_directory: bool| {
+            without(entry, is_directory) && !with(entry, is_directory)
+        };
+        if !has_entry(path, excluder(path, &merge(earlier, given))?, is_back)? {
+            reporter.warn(format_args!(
+                "the pattern {exception:?} has no effect on {}: it must match what an earlier \
+                 pattern excludes, and not be inside an excluded folder (exclude 'FOLDER/*' \
+                 instead of the folder)",
+                name(path)
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Warns that `pattern` matches nothing. Fails instead if the pattern is anchored, and therefore
 /// probably mistyped, and other peers could fetch the share before the user has read the warning.
 fn report_unmatched(
@@ -286,12 +331,16 @@ fn report_unmatched(
     options: &ShareOptions,
     reporter: &Reporter,
 ) -> Result<(), Error> {
+    let has_lines = pattern.trim().contains(['\n', '\r']);
+    let advice = has_lines.then_some("give each of its lines an --exclude of its own");
     if is_anchored(pattern) && (options.publish || options.findable || options.listed) {
-        let why = "it matches nothing: correct it, or create what it is meant to exclude";
+        let advice = advice.unwrap_or("correct it, or create what it is meant to exclude");
+        let why = format!("it matches nothing: {advice}");
         return Err(Error::new(Code::Usage, format!("exclude {pattern:?}"), why));
     }
     reporter.warn(format_args!(
-        "the pattern {pattern:?} matches nothing: check it if files were meant to stay private"
+        "the pattern {pattern:?} matches nothing: {}",
+        advice.unwrap_or("check it if files were meant to stay private")
     ));
     Ok(())
 }
@@ -299,6 +348,10 @@ fn report_unmatched(
 /// Returns whether `pattern` starts at the shared folder, instead of matching at any depth.
 fn is_anchored(pattern: &str) -> bool {
     !pattern.starts_with("**/") && pattern.trim_end_matches('/').contains('/')
+}
+
+fn matches_every_name(pattern: &str) -> bool {
+    pattern.ends_with('*') && pattern.trim_matches(['*', '/']).is_empty()
 }
 
 fn is_negation(pattern: &str) -> bool {

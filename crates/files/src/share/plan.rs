@@ -307,6 +307,10 @@ impl Plan {
 
     /// Says what a finished share lacks and has, and what it means for followers.
     fn report(&self, share: &mut Share, request: &ShareRequest, reporter: &Reporter) {
+        let has_excluded = share
+            .listing
+            .as_ref()
+            .is_some_and(|it| !it.excluded.is_empty());
         if let Some(listing) = share
             .listing
             .take()
@@ -316,12 +320,17 @@ impl Plan {
             listing.report(&share.path, has_patterns, reporter);
         }
         let path = one_line(&share.path);
+        if has_excluded && share.bytes == 0 {
+            reporter.warn(format_args!(
+                "the patterns leave no data to share in {path}: --exclude '!*' drops them"
+            ));
+        }
         match std::mem::take(&mut share.differs_from_published) {
             true if !self.publishes() => reporter.warn(format_args!(
                 "your followers stay on the published version of {path}: add --publish to give \
                  them this one"
             )),
-            true if share.bytes == 0 => reporter.warn(format_args!(
+            true if share.bytes == 0 && !has_excluded => reporter.warn(format_args!(
                 "{path} is now empty: if its disk is not mounted, mount it and publish again"
             )),
             _ => {}

@@ -218,8 +218,8 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
         TransferState::Waiting | TransferState::Declined => what,
         TransferState::Received | TransferState::Downloaded => format!("{what}, {total}{own}"),
         TransferState::Unconfirmed => format!(
-            "{done} sent; listings, earlier releases, other IPFS programs, and fetches by CID or \
-             by another peer's ticket send no receipt"
+            "{done} sent; no receipt is expected from a listing, an earlier release, another IPFS \
+             program, or a fetch by CID or by another peer's ticket"
         ),
         _ => format!("{what}, {done} of {total}{own}"),
     };
@@ -231,6 +231,8 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
     let state = match transfer.state {
         // A partial transfer is normal for a browser, which downloads one file at a time.
         TransferState::Partial if transfer.is_browser() => "downloaded so far".to_owned(),
+        // Nothing has gone wrong, and no confirmation will follow.
+        TransferState::Unconfirmed => "listed or fetched files".to_owned(),
         state => state.to_string(),
     };
     one_line(format_args!("{who}: {state} ({details})")).to_string()
