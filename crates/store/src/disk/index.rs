@@ -511,15 +511,35 @@ impl Index {
         &self,
         chosen: &dyn Fn(&Path) -> bool,
     ) -> Result<Vec<(u64, FileRecord)>, StorageError> {
+        let mut files = Vec::new();
+        self.for_each_file(&mut |id, record| {
+            if chosen(&record.path) {
+                files.push((id, record));
+            }
+        })?;
+        Ok(files)
+    }
+
+    /// Visits the file records in the order of their ids.
+    pub(super) fn for_each_file(
+        &self,
+        visit: &mut dyn FnMut(u64, FileRecord),
+    ) -> Result<(), StorageError> {
         self.read(|transaction| {
-            let mut files = Vec::new();
             for entry in transaction.open_table(FILES)?.iter()? {
                 let (id, record) = entry?;
-                let record = FileRecord::decode(record.value()).filter(|it| chosen(&it.path));
-                files.extend(record.map(|record| (id.value(), record)));
+                if let Some(record) = FileRecord::decode(record.value()) {
+                    visit(id.value(), record);
+                }
             }
-            Ok(files)
+            Ok(())
         })
+    }
+
+    /// Returns the record of the file `id`, if it can be read.
+    pub(super) fn file(&self, id: u64) -> Option<FileRecord> {
+        let snapshot = self.snapshots().get(|| Snapshot::open(&*self.database()?));
+        snapshot.ok()?.file(id).ok()?
     }
 
     /// Returns all roots, sorted by CID.

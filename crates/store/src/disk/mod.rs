@@ -27,6 +27,7 @@
 mod check;
 mod commit;
 pub(crate) mod create;
+pub(crate) mod file_ids;
 mod flat;
 mod gc;
 pub(crate) mod index;

@@ -31,6 +31,13 @@ impl Snapshot {
         matches!(self.places.get(&place_key(cid, file)[..]), Ok(Some(_)))
     }
 
+    pub(super) fn file(&self, id: u64) -> Result<Option<FileRecord>, redb::Error> {
+        Ok(self
+            .files
+            .get(id)?
+            .and_then(|it| FileRecord::decode(it.value())))
+    }
+
     pub(super) fn open(database: &Database) -> Result<Self, redb::Error> {
         let transaction = database.begin_read()?;
         Ok(Self {
@@ -68,8 +75,7 @@ impl Snapshot {
             let (key, value) = place?;
             let (offset, size) = value.value();
             let id = key.value().last_chunk();
-            let record = self.files.get(id.map_or(0, |id| u64::from_be_bytes(*id)))?;
-            if let Some(file) = record.and_then(|record| FileRecord::decode(record.value())) {
+            if let Some(file) = self.file(id.map_or(0, |id| u64::from_be_bytes(*id)))? {
                 found.push(Location::Place { file, offset, size });
             }
         }

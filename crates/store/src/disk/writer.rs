@@ -8,6 +8,7 @@ use std::sync::{PoisonError, RwLockReadGuard};
 use bytes::Bytes;
 
 use super::DiskStore;
+use super::file_ids::FileIds;
 use super::index::Op;
 use super::memo::Memos;
 use super::record::{Audience, FileRecord, Root, RootKind};
@@ -214,7 +215,7 @@ struct Writer<'a> {
     /// The last recorded block and its file, so that the zeroes of a large hole are recorded once.
     last: Option<(Cid, u64)>,
     /// Files that were shared before, by path: one that has not changed keeps its id.
-    known: BTreeMap<PathBuf, (u64, FileRecord)>,
+    known: FileIds,
     /// Directories whose owner and mode need not be recorded again.
     directories: BTreeSet<PathBuf>,
     /// Files that must not be shared, keyed by identity so that any path to them matches.
@@ -226,13 +227,6 @@ struct Writer<'a> {
 
 impl<'a> Writer<'a> {
     fn new(store: &'a DiskStore, copy: bool) -> Result<Self, StorageError> {
-        let known = store
-            .inner
-            .index
-            .files()?
-            .into_iter()
-            .map(|(id, record)| (record.path.clone(), (id, record)))
-            .collect();
         Ok(Self {
             store,
             copy,
@@ -241,7 +235,7 @@ impl<'a> Writer<'a> {
             bytes: 0,
             file: None,
             last: None,
-            known,
+            known: FileIds::read(&store.inner.index)?,
             directories: BTreeSet::new(),
             refused: refused(store)?,
             excludes: &|_, _| false,
@@ -273,9 +267,9 @@ impl<'a> Writer<'a> {
 
     /// Queues a file record, and returns its id. An unchanged file keeps its earlier id.
     fn record(&mut self, record: FileRecord) -> u64 {
-        let id = match self.known.get(&record.path) {
-            Some((id, known)) if *known == record => return *id,
-            Some((id, known)) if known.stamp == record.stamp && !known.growing => *id,
+        let id = match self.known.find(&self.store.inner.index, &record.path) {
+            Some((id, known)) if known == record => return id,
+            Some((id, known)) if known.stamp == record.stamp && !known.growing => id,
             _ => self.store.inner.index.new_file(),
         };
         self.ops.push(Op::File(id, record));
@@ -367,10 +361,10 @@ impl BlockSink for Writer<'_> {
     }
 
     fn recall(&mut self, path: &Path) -> Option<(Link, u64, u64)> {
-        let (id, known) = self.known.get(path)?;
+        let (id, known) = self.known.find(&self.store.inner.index, path)?;
         let (memo, found) = (known.memo.as_ref()?, path.metadata().ok()?);
         let link = self.memos.as_mut()?.read(path, &found, memo)?;
-        let blocks = self.count_indexed(link.cid, *id)?;
+        let blocks = self.count_indexed(link.cid, id)?;
         self.refuses(path, &found)
             .is_none()
             .then_some((link, found.len(), blocks))

@@ -183,9 +183,10 @@ impl Output {
             return Err(DownloadError::PartExists(part));
         }
         // The files in the `.part` are recorded afresh.
-        let files = store.inner.index.files()?.into_iter();
+        let files = store.inner.index.files_at(&|it| it.starts_with(&part))?;
         let pending_ops = files
-            .filter(|(_, file)| file.growing && file.path.starts_with(&part))
+            .into_iter()
+            .filter(|(_, file)| file.growing)
             .map(|(id, _)| Op::RemoveFile(id))
             .collect();
         let mut output = Self {

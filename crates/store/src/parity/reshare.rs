@@ -84,7 +84,7 @@ impl DiskStore {
                 && known.cid != root.cid
                 && known.kind != RootKind::Downloading
                 && !suspects.iter().any(|suspect| suspect.earlier == known.cid)
-                && self.problem(&known.cid).is_some()
+                && self.problem_outside(&known.cid, &root.cid).is_some()
         });
         // The new share inherits the erasure code of the newest earlier one.
         outdated.sort_by_key(|known| std::cmp::Reverse(known.when));

@@ -1,10 +1,10 @@
 //! Indexes the blocks of an updated destination, so that it can be served.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::plan::Update;
 use super::spare::are_same;
+use crate::disk::file_ids::FileIds;
 use crate::disk::index::Op;
 use crate::disk::record::FileRecord;
 use crate::disk::{Root, RootKind};
@@ -16,8 +16,7 @@ impl Update {
     /// Indexes the files of the new version that are `chosen` and unchanged, without reading them.
     pub fn index_files(&self, chosen: &dyn Fn(&Path) -> bool) -> Result<(), StorageError> {
         let index = &self.store.inner.index;
-        let known = index.files()?.into_iter();
-        let known: BTreeMap<_, _> = known.map(|(id, it)| (it.path, (id, it.stamp))).collect();
+        let known = FileIds::read(index)?;
         let mut ops = Vec::new();
         for (subpath, entry) in self.tree.entries().filter(|(subpath, _)| chosen(subpath)) {
             let path = under(&self.out, subpath);
@@ -39,9 +38,9 @@ impl Update {
                 _ => continue,
             };
             let same = known
-                .get(&record.path)
-                .filter(|(_, stamp)| *stamp == record.stamp);
-            let file = same.map_or_else(|| index.new_file(), |(id, _)| *id);
+                .find(index, &record.path)
+                .filter(|(_, it)| it.stamp == record.stamp);
+            let file = same.map_or_else(|| index.new_file(), |(id, _)| id);
             let mut offset = 0;
             ops.push(Op::File(file, record));
             for piece in pieces {

@@ -85,9 +85,11 @@ impl Staging {
         let new = self.output();
         store.forget_downloads(store.other_downloads(root, &new)?)?;
         let roots = store.roots()?.into_iter().filter(|root| root.path == new);
-        let files = store.inner.index.files()?.into_iter();
-        let files = files.filter(|(_, file)| file.path.starts_with(&self.directory));
-        let files = files.map(|(id, _)| Op::RemoveFile(id));
+        let files = store
+            .inner
+            .index
+            .files_at(&|it| it.starts_with(&self.directory))?;
+        let files = files.into_iter().map(|(id, _)| Op::RemoveFile(id));
         let mut ops: Vec<Op> = roots.map(Op::RemoveRoot).chain(files).collect();
         ops.push(Op::Part(part_path(&new), None));
         store.commit(ops)?;
