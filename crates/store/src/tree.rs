@@ -95,7 +95,7 @@ impl Entry {
 pub struct Tree {
     pub(crate) root: Cid,
     /// The root has the empty path.
-    pub(crate) entries: BTreeMap<PathBuf, Entry>,
+    pub(crate) entries: BTreeMap<PathBuf, Arc<Entry>>,
     pub(crate) nodes: Nodes,
     pub(crate) filter: Option<Arc<dyn Filter>>,
 }
@@ -103,19 +103,19 @@ pub struct Tree {
 impl Tree {
     /// Returns the entries, each directory before those in it.
     pub fn entries(&self) -> impl Iterator<Item = (&Path, &Entry)> {
-        self.entries.iter().map(|(path, entry)| (&**path, entry))
+        self.entries.iter().map(|(path, entry)| (&**path, &**entry))
     }
 
     /// Returns the entry at `path`.
     #[must_use]
     pub fn get(&self, path: &Path) -> Option<&Entry> {
-        self.entries.get(path)
+        self.entries.get(path).map(Arc::as_ref)
     }
 
     /// Returns the size of all files in bytes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let sizes = self.entries.values().map(Entry::bytes);
+        let sizes = self.entries.values().map(|it| it.bytes());
         sizes.fold(0, u64::saturating_add)
     }
 
@@ -184,6 +184,8 @@ pub struct Walk {
     tree: Tree,
     /// Nodes that need not come from the source.
     known: Arc<Nodes>,
+    /// The entries of an earlier version, sorted by CID. Equal entries share their memory.
+    earlier: Vec<Arc<Entry>>,
     stack: Vec<Step>,
     missing: BTreeSet<Cid>,
     /// Whether to list the pieces of files, and not only their names.
@@ -216,6 +218,7 @@ impl Walk {
                 ..Tree::default()
             },
             known: Arc::default(),
+            earlier: Vec::new(),
             missing: BTreeSet::new(),
             has_pieces: true,
             budget: BUDGET,
@@ -229,8 +232,14 @@ impl Walk {
         self
     }
 
-    pub(crate) fn with_known_nodes(self, known: Arc<Nodes>) -> Self {
-        Self { known, ..self }
+    /// Reuses the nodes and the entries of an earlier version.
+    pub(crate) fn reusing(self, known: Arc<Nodes>, mut earlier: Vec<Arc<Entry>>) -> Self {
+        earlier.sort_unstable_by(|a, b| a.cid.cmp(&b.cid));
+        Self {
+            known,
+            earlier,
+            ..self
+        }
     }
 
     /// Walks all blocks that `source` has, and returns the blocks to fetch before the next call.
@@ -337,8 +346,11 @@ impl Walk {
         if let Kind::Link(target) = &kind {
             self.spend(cid, target.len())?;
         }
-        let entries = &mut self.tree.entries;
-        match entries.insert(step.path.clone(), Entry { cid, kind }) {
+        let entry = match self.earlier.binary_search_by(|it| it.cid.cmp(&cid)) {
+            Ok(at) if self.earlier[at].kind == kind => Arc::clone(&self.earlier[at]),
+            _ => Arc::new(Entry { cid, kind }),
+        };
+        match self.tree.entries.insert(step.path.clone(), entry) {
             Some(_) => Err(malformed(cid, "a directory has a duplicate name")),
             None => Ok(true),
         }

@@ -389,3 +389,24 @@ fn a_disk_without_case_follows_renames_of_the_case_only() {
     write(&sender, "notes/edited", "mine");
     assert_eq!(snapshot(&term.out), snapshot(&sender));
 }
+
+#[test]
+fn a_large_record_shares_its_unchanged_entries_with_the_next_version() {
+    let term = Term::new();
+    // With long names, the record is written in several parts.
+    let names = Vec::from_iter((0..200).map(|it| PathBuf::from(format!("{it:0200}"))));
+    for (number, name) in names.iter().enumerate() {
+        fs::write(term.sender().join(name), number.to_string()).unwrap();
+    }
+    term.download(term.publish());
+    fs::write(term.sender().join(&names[7]), "changed").unwrap();
+    let (root, record) = (term.publish(), term.records().load(&term.out));
+    let [one, other] = [(); 2].map(|()| {
+        let mut walk = record.walk(root, None);
+        assert_eq!(walk.run(&term.world.source).unwrap(), []);
+        walk.finish()
+    });
+    assert!(one.entries().eq(term.tree(root).entries()));
+    let is_copied = |it: &&PathBuf| !std::ptr::eq(one.get(it).unwrap(), other.get(it).unwrap());
+    assert_eq!(Vec::from_iter(names.iter().filter(is_copied)), [&names[7]]);
+}

@@ -86,7 +86,11 @@ impl Record {
     /// Returns the sender's versions of `subpath`.
     pub(super) fn versions(&self, subpath: &Path) -> impl Iterator<Item = &Entry> + use<'_> {
         let intent = self.intents.get(subpath).and_then(Option::as_ref);
-        self.entries.get(subpath).into_iter().chain(intent)
+        self.entries
+            .get(subpath)
+            .into_iter()
+            .chain(intent)
+            .map(Arc::as_ref)
     }
 
     /// Saves the record as it was before `bases`. Returns the version that is undone, if any.

@@ -16,7 +16,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -35,13 +35,15 @@ use crate::error::IoContext;
 use crate::fields::{Fields, path_bytes, path_from};
 use crate::own::RECORDS;
 use crate::paths::{under, with_resolved_parent};
-use crate::platform::lasting_identity;
+use crate::platform::{lasting_identity, sync_all};
 use crate::tree::{Entry, Filter, Kind, Nodes, Piece, Tree, Walk};
 use crate::{Cid, HashKind, StorageError, cid_from_bytes, private};
 
 /// The format and its version.
 const HEADER: &[u8] = b"peerglass-download-record 1\n";
 const CHECKSUM_BYTES: usize = 32;
+/// The bytes that are encoded before they are written.
+const BUFFER_BYTES: usize = 64 << 10;
 /// The extension of an empty record that only locates a bin.
 const BIN_ONLY: &str = "bin";
 
@@ -67,12 +69,12 @@ pub struct Record {
     /// The entries that the user had before the sender did. They never expire from the bin.
     pub(super) originals: BTreeSet<PathBuf>,
     /// The sender's entries, as they were delivered.
-    pub(super) entries: BTreeMap<PathBuf, Entry>,
+    pub(super) entries: BTreeMap<PathBuf, Arc<Entry>>,
     /// The entries of a published `origin` that a later ordinary download lacked. A ticket names no
     /// folder, so they rejoin the base only for the next version that comes by that name.
-    pub(super) leftovers: BTreeMap<PathBuf, Entry>,
+    pub(super) leftovers: BTreeMap<PathBuf, Arc<Entry>>,
     /// The entries that an update was about to put in place or remove.
-    pub(super) intents: BTreeMap<PathBuf, Option<Entry>>,
+    pub(super) intents: BTreeMap<PathBuf, Option<Arc<Entry>>>,
     /// The files of the destination, as they were when they were last hashed or written.
     pub(super) cached: BTreeMap<PathBuf, KnownContent>,
     /// The inner nodes of `root`.
@@ -184,7 +186,8 @@ impl Record {
     pub fn is_of(&self, root: &Cid) -> bool {
         let top = self.entries.get(Path::new(""));
         let found = self.destination.symlink_metadata().ok();
-        let is_same = |(top, found): (&Entry, fs::Metadata)| top.is_directory() == found.is_dir();
+        let is_same =
+            |(top, found): (&Arc<Entry>, fs::Metadata)| top.is_directory() == found.is_dir();
         self.root == Some(*root)
             && top.zip(found).is_some_and(is_same)
             && !(self.destination.is_dir() && self.remaining_names().is_empty())
@@ -196,10 +199,11 @@ impl Record {
         &self.origin
     }
 
-    /// Prepares a walk that reuses the inner nodes stored in this record.
+    /// Prepares a walk that reuses the entries and inner nodes stored in this record.
     #[must_use]
     pub fn walk(&self, root: Cid, filter: Option<Arc<dyn Filter>>) -> Walk {
-        Walk::new(root, filter).with_known_nodes(Arc::clone(&self.nodes))
+        let entries = self.entries.values().cloned().collect();
+        Walk::new(root, filter).reusing(Arc::clone(&self.nodes), entries)
     }
 
     /// Records that an ordinary download has delivered `tree`, except at and below `skipped`.
@@ -227,7 +231,7 @@ impl Record {
         if self.origin.name.is_some() {
             self.leftovers.extend(dropped);
         }
-        for (path, entry) in tree.entries().filter(|(path, _)| !is_skipped(path)) {
+        for (path, entry) in tree.entries.iter().filter(|(path, _)| !is_skipped(path)) {
             let old = self.entries.insert(path.to_owned(), entry.clone());
             if !was_there(path) {
                 self.originals.remove(path);
@@ -280,44 +284,68 @@ impl Record {
     pub(super) fn save(&self) -> Result<(), StorageError> {
         let write = || -> io::Result<()> {
             private::directory(private::parent(&self.file))?;
-            private::replace(&self.file, &self.encode())
+            let mut file = private::temporary(&self.file)?;
+            self.write(file.as_file_mut())?;
+            sync_all(file.as_file())?;
+            private::persist(file.into_temp_path(), &self.file)
         };
         write().doing("write", &self.file)
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut out = HEADER.to_vec();
-        put_bytes_field(&mut out, 1, &path_bytes(&self.destination));
+        let mut out = Vec::new();
+        // Writing to a vector cannot fail.
+        let _ = self.write(&mut out);
+        out
+    }
+
+    fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        let (mut buffer, mut checksum) = (HEADER.to_vec(), blake3::Hasher::new());
+        self.for_each_field(|number, bytes| {
+            put_bytes_field(&mut buffer, number, bytes);
+            if buffer.len() >= BUFFER_BYTES {
+                checksum.update(&buffer);
+                out.write_all(&buffer)?;
+                buffer.clear();
+            }
+            Ok(())
+        })?;
+        checksum.update(&buffer);
+        buffer.extend(checksum.finalize().as_bytes());
+        out.write_all(&buffer)
+    }
+
+    fn for_each_field(&self, mut put: impl FnMut(u32, &[u8]) -> io::Result<()>) -> io::Result<()> {
+        put(1, &path_bytes(&self.destination))?;
         if let Some(root) = self.root {
-            put_bytes_field(&mut out, 2, &root.to_bytes());
+            put(2, &root.to_bytes())?;
         }
         for (path, entry) in &self.entries {
-            put_bytes_field(&mut out, 3, &encode_entry(path, Some(entry)));
+            put(3, &encode_entry(path, Some(entry)))?;
         }
         for (path, entry) in &self.intents {
-            put_bytes_field(&mut out, 4, &encode_entry(path, entry.as_ref()));
+            put(4, &encode_entry(path, entry.as_deref()))?;
         }
         for (path, cached) in &self.cached {
             let mut file = encode_entry(path, None);
             put_bytes_field(&mut file, 2, &cached.fingerprint);
             put_bytes_field(&mut file, 6, &encode_pieces(&cached.pieces));
-            put_bytes_field(&mut out, 5, &file);
+            put(5, &file)?;
         }
         for (cid, data) in &*self.nodes {
             let mut node = Vec::new();
             put_bytes_field(&mut node, 1, &cid.to_bytes());
             put_bytes_field(&mut node, 2, data);
-            put_bytes_field(&mut out, 6, &node);
+            put(6, &node)?;
         }
         for path in &self.originals {
-            put_bytes_field(&mut out, 7, &encode_entry(path, None));
+            put(7, &encode_entry(path, None))?;
         }
-        put_bytes_field(&mut out, 8, &self.encode_history());
+        put(8, &self.encode_history())?;
         for (path, entry) in &self.leftovers {
-            put_bytes_field(&mut out, 9, &encode_entry(path, Some(entry)));
+            put(9, &encode_entry(path, Some(entry)))?;
         }
-        out.extend(HashKind::Blake3.digest(&out));
-        out
+        Ok(())
     }
 
     fn encode_history(&self) -> Vec<u8> {
@@ -383,7 +411,7 @@ impl Record {
                 if let Some(Entry {
                     kind: Kind::File { pieces: same, .. },
                     ..
-                }) = self.entries.get(&path()?)
+                }) = self.entries.get(&path()?).map(Arc::as_ref)
                     && *same == pieces
                 {
                     pieces = Arc::clone(same);
@@ -445,7 +473,7 @@ fn encode_pieces(pieces: &[Piece]) -> Vec<u8> {
 }
 
 impl Fields<'_> {
-    fn entry(&self) -> Option<Entry> {
+    fn entry(&self) -> Option<Arc<Entry>> {
         let kind = match (self.varint(3), self.bytes(4)) {
             (Some(flag), _) => Kind::Directory {
                 is_private: flag != 0,
@@ -456,7 +484,7 @@ impl Fields<'_> {
                 pieces: self.pieces()?,
             },
         };
-        self.cid(2).map(|cid| Entry { cid, kind })
+        self.cid(2).map(|cid| Arc::new(Entry { cid, kind }))
     }
 
     fn pieces(&self) -> Option<Arc<[Piece]>> {
