@@ -1,7 +1,5 @@
 // Numbers and rows as text.
 
-import { SHORTLIST } from "./palette.js";
-
 /** How times are written: a moment in full and in brief, a tick of an axis, and a length. */
 export const SECONDS = {
   moment: (time) => `${time.toFixed(3)} s`,
@@ -56,21 +54,6 @@ export function ticks(low, high, count, finest) {
   const step = Math.max(finest, power * [1, 2, 5, 10].find((factor) => factor * power >= rough));
   const first = Math.ceil(low / step);
   return Array.from({ length: Math.floor(high / step) - first + 1 }, (_, i) => (first + i) * step);
-}
-
-/** The records call a request an ask. */
-export function spoken(text) {
-  return withStateWords(text).replace(/\bask (?=\d)/g, "request ");
-}
-
-/** Rewrites a lookup's step: `shortlist=[p1], states=w` reads "shortlist=[p1 asked]". */
-function withStateWords(text) {
-  return text.replace(/shortlist=\[([^\]]+)\], states=([hwsaf]+)\b/, (whole, list, states) => {
-    const peers = list.split(" ");
-    if (peers.length !== states.length) return whole;
-    const entries = peers.map((peer, i) => `${peer} ${SHORTLIST.get(states[i]).word}`);
-    return `shortlist=[${entries.join(", ")}]`;
-  });
 }
 
 const STRING_LITERAL = /'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"/g;

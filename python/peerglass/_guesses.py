@@ -19,6 +19,7 @@ _CHURN = (
     'write churn={"session": {"kind": "exponential", "mean": "30 s"}, '
     '"downtime": {"kind": "constant", "value": "10 s"}}'
 )
+_RATE = 'for a rate, pass network={"up": "10 Mbit/s", "down": "10 Mbit/s"}'
 _ONE_VALUE = "for one chosen key, call scenario.start() and sim.peers[0].put(key, value)"
 
 _ATTRIBUTES = {
@@ -40,56 +41,67 @@ _KEYWORDS = {
 """By the function and the unknown keyword."""
 
 _KEYS = {
-    r"nodes: ": "pass peers=…",
-    r"files: ": "pass content=[…]",
-    r"topology: ": "pass graph=… with a Protocol class; built-in protocols build their own overlay",
-    r"(latency|loss|jitter|up|down): unknown field": 'pass network={"\\1": …}',
-    r"bandwidth: |network\.bandwidth: unknown variant `\d": (
-        'for a rate, pass network={"up": "10 Mbit/s", "down": "10 Mbit/s"}'
-    ),
-    r"network\.loss: invalid type: string": "write 10 % as 0.1",
-    r"[\w.]+: \S+ is not a share": "write 10 % as 0.1",
-    r"churn(\.session|\.downtime|\.interarrival)?: invalid type": _CHURN,
-    r"group\.protocol: ": 'give a group its protocol class with classes={"name": …}',
-    r"content\.seeders: ": 'write "publishers"',
-    r"content\.leechers: ": 'write "fetchers"',
-    r"content\.(publishers|fetchers): invalid type: sequence": (
-        'choose the peers with "\\1_from": {"peers": [0]}'
-    ),
-    r"content[\w.]*: nobody can fetch before": 'set "fetch_at" to a time after "publish_at"',
-    r"workload\.(key|value): |workload: a put or get workload": _ONE_VALUE,
-    r"workload\.at: ": f'a workload has "from" and "until"; {_ONE_VALUE}',
-    r"lookup: .* is for scenarios that share files": (
-        'leave `protocol` out, or pass workload=[{"kind": "find", "count": 5}]'
-    ),
-    r"content: .* is for scenarios that share files": "pass content=None, or leave `protocol` out",
-    r"protocol: there is no protocol `bittorrent`": (
-        'pass content=[{…, "swarm": True}] without `protocol`, or protocol="choking"'
-    ),
-    r"fault\.at: peer \d+ has not joined yet": "pass a later at=…",
+    "nodes": "pass peers=…",
+    "files": "pass content=[…]",
+    "topology": "pass graph=… with a Protocol class; built-in protocols build their own overlay",
+    "bandwidth": _RATE,
+    **{it: f'pass network={{"{it}": …}}' for it in ("latency", "loss", "jitter", "up", "down")},
+    "group.protocol": 'give a group its protocol class with classes={"name": …}',
+    "content.seeders": 'write "publishers"',
+    "content.leechers": 'write "fetchers"',
+    "workload.key": _ONE_VALUE,
+    "workload.value": _ONE_VALUE,
+    "workload.at": f'a workload has "from" and "until"; {_ONE_VALUE}',
 }
-"""By the start of the dotted key, without indices, and the engine's message."""
+"""By a key that scenarios do not have."""
 
 _GRAPH = (
     'For the graph, use `run.topology().save("run.graphml")`, '
     "or `peerglass topology FOLDER --as {}`"
 )
 _PICTURE = "For a picture, use `run.sequence().save(file)` or `run.topology().picture().save(file)`"
-_HINTS = {
-    "no column `protocol`": "Write `proto`, as in `proto == kad`",
-    "no column `fate`": "Lost messages are `kind == dropped`; `fate` is a column of `run.messages`",
-    "no format `html`": 'For a page with the player, use `run.replay().save("run.html")`',
-    "no format `parquet`": "`run.save(folder)` writes the records as Parquet files",
-    "no format `vega:": "`vega:` takes messages, hops, latency or alive",
-    **{f"no format `{name}`": _GRAPH.format(name) for name in ("graphml", "gexf", "dot")},
-    **{f"no format `{name}`": _PICTURE for name in ("svg", "png")},
+_FORMATS = {
+    "html": 'For a page with the player, use `run.replay().save("run.html")`',
+    "parquet": "`run.save(folder)` writes the records as Parquet files",
+    **{name: _GRAPH.format(name) for name in ("graphml", "gexf", "dot")},
+    **dict.fromkeys(("svg", "png"), _PICTURE),
 }
-"""By a part of the engine's error in a view of a run."""
+"""By a format that `Run.export` does not have."""
 
 
-def for_key(key: str, message: str) -> str | None:
-    """Returns the remedy for a mistake in a scenario, if it is a known one."""
-    return _remedy(_KEYS, f"{key}: {message}", re.match)
+def for_key(key: str, value: object, protocol: object) -> str | None:
+    """Returns the remedy for a `value` that the engine refused, if the mistake is a known one.
+
+    `key` is dotted, and has no indices. `protocol` is that key of the scenario, if it has one.
+    """
+    shares_files = protocol in (None, "files")
+    match key, value:
+        case "network.bandwidth", str(rate) if rate[:1].isdigit():
+            return _RATE
+        case "network.loss", str():
+            return "write 10 % as 0.1"
+        case "churn" | "churn.session" | "churn.downtime" | "churn.interarrival", _:
+            return None if isinstance(value, dict | list) else _CHURN
+        case "content.publishers" | "content.fetchers", list():
+            return f'choose the peers with "{key.removeprefix("content.")}_from": {{"peers": [0]}}'
+        case "workload", {"kind": "put" | "get", **rest} if "popularity" not in rest:
+            return _ONE_VALUE if shares_files else None
+        case "lookup", _ if not shares_files:
+            return 'leave `protocol` out, or pass workload=[{"kind": "find", "count": 5}]'
+        case "content", _ if not shares_files:
+            return "pass content=None, or leave `protocol` out"
+        case "protocol", "bittorrent":
+            return 'pass content=[{…, "swarm": True}] without `protocol`, or protocol="choking"'
+        case "fault.at", "0 s":
+            return "pass a later at=…"
+        case _:
+            return _KEYS.get(key)
+
+
+def refuse_format(format: str) -> None:
+    """Raises an error if another method than `Run.export` writes `format`."""
+    if remedy := _FORMATS.get(format):
+        raise PeerglassError(f"cannot export the records: there is no format `{format}`. {remedy}")
 
 
 def no_attribute(owner: str, name: str, description: str) -> AttributeError:
@@ -123,7 +135,7 @@ def explains_keywords(function: Callable[P, T]) -> Callable[P, T]:
         for keyword in keywords:
             if keyword not in (known := _keywords(function)):
                 remedy = (
-                    _remedy(_KEYWORDS, f"{name}.{keyword}", re.fullmatch)
+                    _for_keyword(f"{name}.{keyword}")
                     or nearest(keyword, known)
                     or f"choose from {', '.join(known)}"
                 )
@@ -136,7 +148,7 @@ def explains_keywords(function: Callable[P, T]) -> Callable[P, T]:
 
 
 def explained(usage: str) -> Callable[[Callable[P, T]], Callable[P, T]]:
-    """Adds `usage` to a method's error for arguments that do not fit, and hints to the engine's.
+    """Adds `usage` to a method's error for arguments that do not fit.
 
     The signature stays as it is, so that type checkers still report the wrong call.
     """
@@ -150,11 +162,6 @@ def explained(usage: str) -> Callable[[Callable[P, T]], Callable[P, T]]:
                 # Without a further frame, the method has not begun.
                 if error.__traceback__ and not error.__traceback__.tb_next:
                     error.args = (f"{error}: write {usage}",)
-                raise
-            except PeerglassError as error:
-                for part, hint in _HINTS.items():
-                    if part in str(error) and hint not in str(error):
-                        error.args = (f"{error}\n{hint}",)
                 raise
 
         return call
@@ -173,10 +180,5 @@ def _keywords(function: Callable[..., object]) -> list[str]:
     return names
 
 
-def _remedy(
-    remedies: dict[str, str], case: str, match: Callable[[str, str], re.Match[str] | None]
-) -> str | None:
-    for pattern, remedy in remedies.items():
-        if found := match(pattern, case):
-            return found.expand(remedy)
-    return None
+def _for_keyword(case: str) -> str | None:
+    return next((it for pattern, it in _KEYWORDS.items() if re.fullmatch(pattern, case)), None)

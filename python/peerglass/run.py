@@ -15,7 +15,7 @@ from typing import Any, NoReturn
 
 from peerglass import _native, _platform, pictures
 from peerglass._drawing import download_charts
-from peerglass._guesses import explained
+from peerglass._guesses import explained, refuse_format
 from peerglass._native import PeerglassError
 from peerglass._outcome import Call, Outcome
 from peerglass._records import gaps, memory, workload_tables
@@ -422,6 +422,7 @@ class Run:
     @explained('run.export("csv", "records.csv"), with the format before the file')
     def export(self, format: str, file: str | Path, condition: str | None = None) -> Path:
         """Exports the records as `pcapng`, `chrome`, `csv` or another format (docs/exports.md)."""
+        refuse_format(format)
         file = Path(file)
         # A failed or interrupted export must leave `file` as it was.
         with _platform.temporary_folder() as folder:

@@ -41,7 +41,10 @@ pub enum FormulaError {
         why: String,
     },
     /// The run has no metric of this name.
-    #[error("there is no number `{name}`{hint}; `peerglass sim FILE --json` lists all metrics")]
+    #[error(
+        "there is no number `{name}`{hint}; `peerglass sim FILE --json` and Python's \
+         `run.summary` list all metrics"
+    )]
     Unknown {
         /// The unknown name.
         name: String,

@@ -20,7 +20,8 @@ pub struct Config {
     pub lan: Vec<Peer>,
     /// The resolver for the addresses on cards.
     pub places: Arc<dyn Places>,
-    /// The lifetime of a message whose sender sets none.
+    /// The lifetime of a message whose sender sets none, and the absence after which a member of a
+    /// group expires.
     pub life: Duration,
     /// The maximum time for which an encrypted copy is kept. A message that lives longer is
     /// encrypted again by its sender. A value below the default of 28 days also limits the

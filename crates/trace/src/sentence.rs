@@ -154,7 +154,7 @@ fn command(row: &Row) -> String {
     match ["ask", "command", "call"].map(|name| row.field(name)) {
         [Some(_), _, Some(call)] => format!("{peer} gets the request {}", short(call)),
         [Some(ask), Some(command), _] => {
-            format!("{peer} gets ask {}: {}", short(ask), short(command))
+            format!("{peer} gets request {}: {}", short(ask), short(command))
         }
         _ => format!("{peer} is asked to {}", call(row, &["ask"])),
     }
@@ -164,7 +164,11 @@ fn event(row: &Row) -> String {
     let peer = row.peer;
     match (row.name.as_deref(), row.field("ask"), row.field("result")) {
         (Some("done"), Some(ask), Some(result)) => {
-            format!("{peer} answers ask {} with {}", short(ask), short(result))
+            format!(
+                "{peer} answers request {} with {}",
+                short(ask),
+                short(result)
+            )
         }
         _ => format!("{peer} reports {}", call(row, &[])),
     }
@@ -232,17 +236,47 @@ fn link_fault(detail: &str) -> Option<String> {
 /// Returns the record's name, followed by its first fields in parentheses.
 fn call(row: &Row, except: &[&str]) -> String {
     let name = Shortened(row.name.as_deref().unwrap_or_default());
+    let shortlist = shortlist(row);
     let fields = row.fields.iter();
     let fields: Vec<String> = fields
         .filter(|(name, _)| !except.contains(&name.as_str()))
         .take(MAX_LISTED)
-        .map(|(name, value)| format!("{}={}", Shortened(name), short(value)))
+        .filter_map(|(name, value)| match (name.as_str(), &shortlist) {
+            ("shortlist", Some(entries)) => Some(format!("shortlist=[{entries}]")),
+            ("states", Some(_)) => None,
+            _ => Some(format!("{}={}", Shortened(name), short(value))),
+        })
         .collect();
     if fields.is_empty() {
         name.to_string()
     } else {
         format!("{name} ({})", fields.join(", "))
     }
+}
+
+/// Pairs the peers of a lookup's step with their states: "p1 asked, p2 failed".
+fn shortlist(step: &Row) -> Option<String> {
+    let (Value::List(peers), Value::Text(states)) =
+        (step.field("shortlist")?, step.field("states")?)
+    else {
+        return None;
+    };
+    if peers.len() != states.len() || peers.len() > MAX_LISTED {
+        return None;
+    }
+    let entry = |(peer, state)| {
+        let word = match state {
+            'h' => "not asked yet",
+            'w' => "asked",
+            's' => "slow",
+            'a' => "answered",
+            'f' => "failed",
+            _ => return None,
+        };
+        Some(format!("{} {word}", short(peer)))
+    };
+    let entries: Option<Vec<_>> = peers.iter().zip(states.chars()).map(entry).collect();
+    Some(entries?.join(", "))
 }
 
 fn short(value: &Value) -> String {

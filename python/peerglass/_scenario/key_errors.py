@@ -18,12 +18,6 @@ from peerglass.keys import Changes
 _OF_A_FAULT = {"for": "the end", "who": "the peers", "from": "the senders", "to": "the receivers"}
 """The keys of a fault that have other names as arguments of its function."""
 
-_PHRASES = {
-    r"a table \[(\w+)\], or several \[\[\1\]\]": "a dict, or a list",
-    r" by line \d+$": "",
-    r"`peerglass sim FILE --json`": "`run.summary`",
-}
-
 
 def reworded(error: Exception, text: str, file: Path, *, first_ask: int) -> str:
     """Returns the message of `error`, which is about `text` as `file`, in terms of arguments.
@@ -32,14 +26,13 @@ def reworded(error: Exception, text: str, file: Path, *, first_ask: int) -> str:
     """
     if (details := vars(error).pop("_key_error", None)) is None:
         # An unreadable content has no key, but names the file, which does not exist.
-        names = "|".join(re.escape(str(name)) for name in (file.absolute(), file))
-        return re.sub(rf" of (?:{names})(?= cannot be read)", "", str(error))
+        return str(error).replace(f"{file.absolute()}: ", "").replace(f"{file}: ", "")
     action, parts, message = details
     # The extension appends the table `python`, which stands for no argument.
     keys = tomllib.loads(text)
     path = tuple(parts) if parts and parts[0] in keys else ()
     place = f"{_argument(path, keys, first_ask)}: " if path else ""
-    return f"cannot {action}: {place}{_with_remedy(path, message)}"
+    return f"cannot {action}: {place}{_with_remedy(path, keys, message)}"
 
 
 def _argument(path: KeyPath, keys: dict[str, Any], first_ask: int) -> str:
@@ -57,8 +50,13 @@ def _argument(path: KeyPath, keys: dict[str, Any], first_ask: int) -> str:
             return f"`{written(path)}`"
 
 
-def _with_remedy(path: KeyPath, message: str) -> str:
-    remedy = _guesses.for_key(".".join(part for part in path if isinstance(part, str)), message)
+def _with_remedy(path: KeyPath, keys: dict[str, Any], message: str) -> str:
+    value: Any = keys
+    for part in path:
+        value = value[part]
+    key = ".".join(part for part in path if isinstance(part, str))
+    remedy = _guesses.for_key(key, value, keys.get("protocol"))
+    # Serde reports an unknown name, and the known ones, only as text.
     if unknown := re.match(r"(unknown (?:field|variant) `(.*?)`), expected (.*)", message):
         is_argument = len(path) == 1 and unknown[2] == path[0]
         known = form_of(Changes).keys if is_argument else re.findall(r"`(.*?)`", unknown[3])
@@ -68,13 +66,11 @@ def _with_remedy(path: KeyPath, message: str) -> str:
 
 
 def _in_python(message: str) -> str:
-    """Translates what a message says in terms of TOML and the command line."""
+    """Translates the TOML that a message quotes."""
 
     def as_dict(table: re.Match[str]) -> str:
         pairs = re.sub(r"(^|, )([a-z_]+)(?=,|$)", r"\1\2 = …", table[1])
         return "{" + re.sub(r"(\w+) = ", r'"\1": ', pairs) + "}"
 
-    for pattern, python in _PHRASES.items():
-        message = re.sub(pattern, python, message)
     message = re.sub(r"\{ (.*?) \}", as_dict, message)
     return re.sub(r"(?<![\w`\]])\[\[?([a-z_.]+)\]\]?", r"`\1`", message)

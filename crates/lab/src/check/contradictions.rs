@@ -98,14 +98,11 @@ impl<'a> Contradictions<'a> {
         let mut down: Option<Event> = None;
         for event in timeline {
             let ongoing = down.filter(|crash| crash.until.is_none_or(|until| event.at < until));
-            let line = |crash: Event| self.rules.scenario.origin.line_of(crash.table, "at");
             match (ongoing, event.until) {
                 (Some(crash), Some(_)) => {
                     let message = format!(
-                        "peer {peer} cannot crash at {}: it is down already, since {} by line {}",
-                        event.at,
-                        crash.at,
-                        line(crash)
+                        "peer {peer} cannot crash at {}: it is down already, since {}",
+                        event.at, crash.at
                     );
                     return Err(self.rules.scenario.origin.error(event.table, "at", message));
                 }

@@ -310,7 +310,7 @@ fn faults_that_contradict_each_other_are_refused_where_that_is_known() {
         (
             fault("crash", 10, "who = { range = \"0..5\" }\nfor = \"20 s\"")
                 + &fault("crash", 15, "who = { peers = [3] }\nfor = \"5 s\""),
-            "x.toml:12: peer 3 cannot crash at 15 s: it is down already, since 10 s by line 7",
+            "x.toml:12: peer 3 cannot crash at 15 s: it is down already, since 10 s",
         ),
         (
             fault("crash", 1, "who = { peers = [3, 9] }"),

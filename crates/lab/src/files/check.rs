@@ -83,7 +83,7 @@ impl Rules<'_> {
         at(
             "fetch_at",
             content.fetchers == 0 || content.fetch_at >= content.publish_at,
-            "nobody can fetch before publish_at",
+            "nobody can fetch before publish_at: set \"fetch_at\" to a later time",
         )?;
         self.times(table, &[("publish_at", content.publish_at)])?;
         self.times(

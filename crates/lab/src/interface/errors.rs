@@ -52,7 +52,7 @@ pub enum RunError {
 
 /// An error in loading a content.
 #[derive(Debug, Error)]
-#[error("the content `{name}` of {} cannot be read: {source}", scenario.display())]
+#[error("{}: the content `{name}` cannot be read: {source}", scenario.display())]
 pub struct ContentError {
     /// The content's name.
     pub name: String,

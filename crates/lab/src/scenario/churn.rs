@@ -313,7 +313,7 @@ pub(super) fn one_or_many<'de, D: Deserializer<'de>>(
         type Value = Vec<ChurnSpec>;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("a table [churn], or several [[churn]]")
+            f.write_str("a table, or a list of tables")
         }
 
         fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {

@@ -269,7 +269,7 @@ impl<'de> Deserialize<'de> for Share {
             Ok(Self(share))
         } else {
             Err(de::Error::custom(format!(
-                "{share} is not a share: allowed is 0.0 to 1.0"
+                "{share} is not a share: allowed is 0.0 to 1.0; write 10 % as 0.1"
             )))
         }
     }
