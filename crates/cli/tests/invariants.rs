@@ -387,6 +387,18 @@ fn what_cannot_be_searched_is_refused_with_what_to_do() {
         .fails(2, &["missing.toml"]);
     let nobody = home.run(&["check", "servers.toml", "--reach", "king", "--events", "5"]);
     assert_eq!(nobody.code, Some(3), "{nobody:#?}");
+    let misspelt = home.run(&[
+        "check",
+        "servers.toml",
+        "--reach",
+        "laeder",
+        "--events",
+        "6",
+    ]);
+    assert!(
+        misspelt.out.contains("the event `leader`?"),
+        "{misspelt:#?}"
+    );
     let cut_short = home
         .run(&["check", "servers.toml", "--states", "50"])
         .fine();
@@ -407,5 +419,18 @@ fn a_python_counterexample_is_refused_from_a_file_and_from_a_pipe() {
     ] {
         let ended = home.shell(command).end();
         ended.fails(2, &["a Python class", "recheck"]);
+    }
+}
+
+#[test]
+fn an_earlier_counterexample_that_passes_says_that_it_no_longer_fits() {
+    let home = Home::new();
+    for (key, is_earlier) in [("", true), ("seeded_ties = true", false)] {
+        home.write(
+            "case.toml",
+            format!("# Found by peerglass hunt\n{key}\n{SOUND}"),
+        );
+        let run = home.run(&["sim", "case.toml", "--check"]).fine();
+        assert_eq!(run.err.contains("no longer fits"), is_earlier, "{run:#?}");
     }
 }

@@ -13,7 +13,7 @@ pub use crate::hunt::external::hunt_externally;
 pub use crate::hunt::invariant_names;
 pub use crate::network::{set_link_latencies, stream_threshold};
 pub use crate::outcomes::{Outcomes, Receipt, Route};
-pub use crate::scenario::seeded_ties::is_saved_case;
+pub use crate::scenario::seeded_ties::{is_earlier_case, is_saved_case};
 pub use crate::search::counterexample::has_diverged;
 pub use crate::search::external::{DescribedPeer, ExternalInvariants};
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use peerglass_core::plain::one_line;
-use peerglass_lab::internal::source_text;
+use peerglass_lab::internal::{is_earlier_case, source_text};
 use peerglass_lab::invariants::InvariantName;
 use peerglass_lab::scenario::ProtocolSpec;
 use peerglass_lab::{Panic, Scenario, Violation};
@@ -44,6 +44,14 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
         warn_of_panics(&outcome, output);
     } else if outcome.broken.is_none() {
         refuse_python_case(&args.scenario, source_text(&scenario))?;
+        if is_earlier_case(source_text(&scenario)) {
+            output.warn(format_args!(
+                "the counterexample {} no longer fits: an earlier version saved it, and seeded runs \
+                 have changed since. Search again with `{}`",
+                name(&args.scenario),
+                Hint::new("hunt").arg(&args.scenario)
+            ));
+        }
     }
     let invariants = args.check.as_ref().map_or_else(String::new, |invariants| {
         format!(

@@ -57,7 +57,10 @@ const TABLES: [(&str, &str); 2] = [
 /// The end of serde's list of a table's keys, and the keys that it omits because they are removed
 /// before deserialization.
 const REMOVED: [(&str, &str); 5] = [
-    ("`expect`, `watch`", "`open_ended`, `seeded_ties`"),
+    (
+        "`expect`, `watch`",
+        "`protocol`, `model`, `open_ended`, `seeded_ties`",
+    ),
     ("`buffer`, `bandwidth`", "`transport`"),
     ("`swarm`, `order`", "`resume`"),
     ("`contacts`, `random`", "`bootstrap`"),

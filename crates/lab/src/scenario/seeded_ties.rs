@@ -21,6 +21,12 @@ pub fn is_saved_case(text: &str) -> bool {
     text.starts_with(HUNT_MARK) || text.starts_with(PYTHON_MARK)
 }
 
+/// Returns whether `text` is a counterexample that version 0.1.4 or earlier has saved.
+#[must_use]
+pub fn is_earlier_case(text: &str) -> bool {
+    is_saved_case(text) && DeTable::parse(text).is_ok_and(|it| !it.get_ref().contains_key(KEY))
+}
+
 /// Removes the key from the parsed `text`, and returns its value.
 pub(crate) fn take(file: &mut DeTable<'_>, text: &str) -> Result<bool, toml::de::Error> {
     let value = file.remove(KEY).map(IntoDeserializer::into_deserializer);

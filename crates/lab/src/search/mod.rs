@@ -41,7 +41,7 @@ mod invariants;
 mod rebuild;
 mod replay;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
 use std::hash::Hash;
 use std::rc::Rc;
@@ -53,6 +53,7 @@ use peerglass_check::{Gap, Moment, Native, View, explore_under};
 use peerglass_core::internal::stored_text::TurnText;
 use peerglass_core::{Describe, Peer, Protocol};
 use peerglass_trace::Off;
+use peerglass_trace::filter::nearest;
 
 use crate::adapter::Adapter;
 use crate::interface::MAX_CHECKED_PEERS;
@@ -248,8 +249,17 @@ fn search<Y: Checked>(
     let (invariants, skipped) = select(scenario, options)?;
     // The random runs can find several violations, of which any may be the one reported.
     let mut names = BTreeMap::new();
+    // Protocols do not list their events, so only those that occur can reveal a misspelt goal.
+    let mut events = BTreeSet::new();
     let mut search = |system: &Y| {
         let mut check_state = |views: &[View<'_, Y>]| {
+            if options.reach.is_some() {
+                events.extend(
+                    views
+                        .iter()
+                        .flat_map(|it| it.told.iter().map(|it| it.name())),
+                );
+            }
             let found = panic_or_goal(options, views).or_else(|| {
                 let invariants = Some(&invariants).filter(|all| !all.is_empty())?;
                 let (invariant, says) = evaluate(system, invariants, views)?;
@@ -287,7 +297,9 @@ fn search<Y: Checked>(
         surprises: run.surprises,
         order: to_order(&system, &run.path, &explored, replay),
     });
-    let mut covered = covered(&explored, &options.limits);
+    let missed = options.reach.as_deref().filter(|_| found.is_none());
+    let meant = missed.and_then(|goal| nearest(goal, events));
+    let mut covered = covered(&explored, &options.limits, meant);
     for name in &skipped {
         covered += &format!(
             "{GAP}the invariant `{name}` needs a simulation and was not checked: use `hunt`"
@@ -348,11 +360,18 @@ fn panic_or_goal<Y: Checked>(
     None
 }
 
-/// Describes what a search has covered, and its gaps.
-fn covered<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits) -> String {
+/// Describes what a search has covered, and its gaps. `meant` is an event that resembles its goal.
+fn covered<S: peerglass_check::System>(
+    explored: &Exploration<S>,
+    limits: &Limits,
+    meant: Option<&str>,
+) -> String {
     let mut text = bounds(explored, limits);
     if explored.report.broken.is_some() && explored.gaps.iter().any(|gap| gap.is_stop()) {
         text += "; a random run found this one, so a shorter one may exist";
+    }
+    if let Some(event) = meant {
+        text += &format!("; did you mean the event `{event}`?");
     }
     let gaps = explored.gaps.iter();
     gaps.fold(text, |text, gap| format!("{text}{GAP}{gap}"))
@@ -369,7 +388,10 @@ fn bounds<S: peerglass_check::System>(explored: &Exploration<S>, limits: &Limits
         1 => "with at most 1 fault".to_owned(),
         more => format!("with at most {more} faults"),
     };
-    let most = |events: u32| format!("of at most {events} events");
+    let most = |events: u32| match events {
+        1 => "of at most 1 event".to_owned(),
+        more => format!("of at most {more} events"),
+    };
     let long = match limits.events {
         u32::MAX => String::new(),
         events => format!(" and {}", most(events)),
