@@ -67,6 +67,20 @@ impl Swarm {
         self
     }
 
+    /// Returns the longest download, as a multiple of that between receivers that do not meet.
+    fn against_the_sender_alone(&self, seed: u64) -> f64 {
+        let [together, alone] = [true, false].map(|meet| {
+            let outcome = Swarm {
+                meet,
+                ..self.clone()
+            }
+            .run(seed);
+            assert_eq!(outcome.whole, self.receivers);
+            outcome.longest
+        });
+        together / alone
+    }
+
     fn run(&self, seed: u64) -> Outcome {
         let receivers = f64::from(self.receivers);
         let bytes = self.mib * MIB;
@@ -393,14 +407,13 @@ fn a_swarm_of_slow_receivers_is_about_as_fast_as_the_sender_alone() {
         (4, 32.0, 20.0, 1000.0, 0.5, 1.02),
         (4, 32.0, 100.0, 20.0, 20.0, 1.08),
         (8, 16.0, 100.0, 10.0, 10.0, 1.08),
-        (12, 16.0, 100.0, 5.0, 1.0, 1.15),
         (6, 16.0, 50.0, 10.0, 2.0, 1.02),
         (8, 8.0, 20.0, 16.0, 1.0, 1.0),
         // The first uploads delay the acknowledgements of downloads that the sender could fill.
         (8, 16.0, 100.0, 10.0, 1.0, 1.25),
         (4, 48.0, 1000.0, 50.0, 10.0, 1.3),
     ];
-    for (receivers, mib, sender, down, up, most) in cases.into_iter().step_by(sized(4, 1)) {
+    for (receivers, mib, sender, down, up, most) in cases.into_iter().step_by(sized(3, 1)) {
         for round_trip_ms in [1.0, 50.0] {
             let swarm = Swarm {
                 mib,
@@ -410,14 +423,26 @@ fn a_swarm_of_slow_receivers_is_about_as_fast_as_the_sender_alone() {
                 ..Swarm::of(receivers)
             };
             let swarm = swarm.with(&format!("1..{}", receivers + 1), -1.0, &throttle(up));
-            let [together, alone] = [true, false].map(|meet| {
-                let swarm = swarm.clone();
-                Swarm { meet, ..swarm }.run(1)
-            });
-            assert_eq!((together.whole, alone.whole), (receivers, receivers));
-            let ratio = together.longest / alone.longest;
+            let ratio = swarm.against_the_sender_alone(1);
             assert!(ratio < most, "{ratio}: {swarm:?}");
         }
+    }
+}
+
+/// Single runs range from 1.0 to 1.2, so the bound is on their mean.
+#[test]
+fn a_dozen_slow_receivers_lose_under_a_tenth_by_meeting_in_long_tier() {
+    for round_trip_ms in [1.0, 50.0] {
+        let swarm = Swarm {
+            mib: 16.0,
+            up: 100.0,
+            down: 5.0,
+            round_trip_ms,
+            ..Swarm::of(12)
+        };
+        let swarm = swarm.with("1..13", -1.0, &throttle(1.0));
+        let ratios = Vec::from_iter((0..12).map(|seed| swarm.against_the_sender_alone(seed)));
+        assert!(ratios.iter().sum::<f64>() / 12.0 < 1.1, "{ratios:?}");
     }
 }
 
