@@ -104,7 +104,7 @@ def _scenario(file: Path, name: str, peers: int | None) -> Scenario:
     if _is_protocol(value):
         print(
             f"warning: a class is no Scenario, so {value.__name__} gets no asks and no invariants: "
-            "add `scenario = pg.Scenario(…)` outside any function or `if`, and search that",
+            "add `scenario = pg.Scenario(…)` outside any function or `if`, or name one",
             file=sys.stderr,
         )
         return Scenario(value, peers=peers or _DEFAULT_PEERS)

@@ -27,6 +27,7 @@ from peerglass._native import Context, Peer, PeerglassError
 from peerglass._scenario import slots
 from peerglass._scenario.arguments import peer_number
 from peerglass._scenario.iterables import in_order
+from peerglass._warn import warn
 from peerglass.show import _Marked
 from peerglass.units import Duration
 
@@ -174,6 +175,8 @@ class Event:
         def __getattr__(self, name: str) -> Any: ...
 
     def __eq__(self, other: object) -> bool:
+        if isinstance(other, str) and other == self.name:
+            warn(f"an event never equals its name: write `event.name == {other!r}`")
         return isinstance(other, Event) and vars(self) == vars(other)
 
     def __hash__(self) -> int:

@@ -475,6 +475,19 @@ def test_a_counterexample_of_other_messages_does_not_pass(kind: str) -> None:
     assert again.broken is None and "if it finds nothing, the test" in again.gaps[0]
 
 
+@pytest.mark.parametrize("lab", [bank(), pg.Scenario(protocol="raft", peers=1, duration=10)])
+def test_one_lambda_does_not_stand_for_two(lab: pg.Scenario) -> None:
+    holds, fails = lambda world: True, lambda world: False
+    file = lab.but(invariants=[holds, fails]).hunt(runs=1).save("bug")
+    assert "no invariant `<lambda>`" in lab.but(invariants=[holds]).recheck(file).gaps[0]
+    assert not lab.but(invariants=[holds, holds]).recheck(file)
+
+
+def test_an_event_that_is_compared_with_its_name_warns() -> None:
+    with pytest.warns(UserWarning, match="never equals its name"):
+        assert "paid" not in [pg.protocol.Event("paid", {})]
+
+
 def test_a_renamed_invariant_can_be_renamed_in_the_file() -> None:
     file = bank().hunt(runs=500, kinds=["copied"]).save("bug.json")
     renamed = bank().but(invariants=[lambda world: True])

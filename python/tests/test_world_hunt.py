@@ -414,3 +414,28 @@ def test_a_crash_may_come_between_an_exception_and_its_handler(is_task: bool) ->
         world.run_for(5)
 
     assert not (found := World.hunt(test, runs=12, **CRASHES)), found
+
+
+@pytest.mark.parametrize("result", [False, (False, "why"), True, None, 0])
+def test_a_test_fails_by_returning_false(result: object) -> None:
+    async def test(world: World) -> object:
+        return result
+
+    for form in (test, lambda world: result):
+        found = World.hunt(form, runs=1, max_faults=0)
+        assert bool(found) == ("False" in str(result)) and not found.gaps
+
+
+@pytest.mark.filterwarnings("ignore:.*never awaited")
+def test_an_assertion_that_is_not_awaited_fails() -> None:
+    async def test(world: World) -> None:
+        _ = assert_eventually(lambda: True)
+
+    found = World.hunt(test, runs=1, max_faults=0)
+    assert "checked nothing" in str(found.broken) and not found.gaps
+
+
+@pytest.mark.parametrize("condition", [lambda: (False, "why"), lambda: (False for _ in "a")])
+def test_a_condition_that_is_always_true_warns(condition: Callable[[], object]) -> None:
+    with World() as world, pytest.warns(UserWarning, match="the condition returned"):
+        world.run(assert_eventually(condition))

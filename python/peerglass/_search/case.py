@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 import tomllib
+from collections import Counter
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -82,7 +83,7 @@ class Case(NamedTuple):
             keys = {key: it for key, it in keys.items() if key not in _TABLES} | now.parameters
         kept = {key: it for key, it in scenario.keys.items() if key in (*own, "builtin_laws")}
         case = scenario.with_keys(keys | kept, self.file)
-        gone = [name for name in before.invariants if name not in now.invariants]
+        gone = Counter(map(str, before.invariants)) - Counter(now.invariants)
         reasons = [lacks_invariant(name, "invariants") for name in gone]
         if now.asks != before.asks:
             reasons.append("the scenario has other asks: use those of the saved run")

@@ -14,7 +14,7 @@ from peerglass._outcome import Setup
 from peerglass._scenario import arguments
 from peerglass._scenario.resolved import Resolved
 from peerglass._search import Request, counterexample, probes, workloads
-from peerglass._search.invariants import Watch
+from peerglass._search.invariants import Watch, name_of
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass._search.story import in_lines
 from peerglass.found import OF_HANDLER, duration_in_words
@@ -138,7 +138,8 @@ def _attempt(scenario: Resolved, request: Request, protocol: Setup, gaps: list[s
             event["changed"] = [it for it in event["changed"] if it[0] not in hidden]
         loop = finding.stall if finding.cycle is None else finding.cycle
         finding.lines = in_lines(finding.path, finding.global_events, loop)
-        finding.example = counterexample.of_answer(request, peers, answer)
+        equals = [it for it in scenario.all_invariants if name_of(it) == finding.invariant]
+        finding.example = counterexample.of_answer(request, peers, answer, len(equals[1:]))
         finding.remedy = _remedy(finding, protocol)
     gaps += answer["probed"]
     # The other searches never claim to have tried every value.

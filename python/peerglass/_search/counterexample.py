@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
@@ -44,11 +44,13 @@ class Counterexample(NamedTuple):
     """The seed of the keys and workloads, if the protocol has any."""
     ends_in_cycle: bool = False
     """Whether the last events are a livelock of `check`. That of a hunt follows its events."""
+    namesakes: int = 0
+    """How many other invariants had the same name, as all lambdas do."""
 
     def differences(self, invariants: Sequence[str], asks: Iterable[tuple[int, Any]]) -> list[str]:
         """Returns a gap for each difference from a scenario with these invariants and commands."""
         reasons, left = [], list(asks)
-        if self.invariant is not None and self.invariant not in invariants:
+        if self.invariant is not None and invariants.count(self.invariant) <= self.namesakes:
             reasons.append(lacks_invariant(self.invariant, "invariant"))
         for event, text in zip(json.loads(self.script), self.inputs, strict=True):
             if event["what"] == "ask":
@@ -70,7 +72,7 @@ def lacks_invariant(name: str, key: str) -> str:
     return f"the scenario has no invariant `{name}`: {renamed}"
 
 
-def of_answer(request: Request, peers: int, answer: Mapping[str, Any]) -> Counterexample:
+def of_answer(request: Request, peers: int, answer: Any, namesakes: int) -> Counterexample:
     """Returns the counterexample in the engine's answer."""
     model = {name: getattr(request, name) for name in _MODEL}
     path, script = answer["path"], answer["script"]
@@ -84,7 +86,7 @@ def of_answer(request: Request, peers: int, answer: Mapping[str, Any]) -> Counte
     may_cycle = request.method == "check" or request.ends_in_cycle
     is_cycle = answer.get("cycle") is not None and may_cycle
     rest = answer["replays"], answer.get("violated_from", 0), request.plan_seed, is_cycle
-    return Counterexample(peers, model, script, inputs, sent, invariant, *rest)
+    return Counterexample(peers, model, script, inputs, sent, invariant, *rest, namesakes)
 
 
 def _by_event(events: list[dict[str, Any]], texts: Iterable[str | None]) -> list[str | None]:
@@ -100,6 +102,7 @@ def write(file: str | Path, example: Counterexample, story: list[str]) -> Path:
     head = {"format": FORMAT, "version": VERSION, "peers": example.peers, "model": example.model}
     head |= {"invariant": example.invariant, "replays": example.replays, "sent": example.sent}
     head |= {"violated_from_ns": example.violated_from, "ends_in_cycle": example.ends_in_cycle}
+    head |= {"namesakes": example.namesakes} if example.namesakes else {}
     head |= {} if example.seed is None else {"seed": example.seed}
     events = [
         event if text is None else event | {"input": text}
@@ -159,13 +162,16 @@ def _parse(saved: dict[str, Any]) -> Counterexample:
     texts = [invariant, *inputs]
     if not _are_texts(sent) or not _are_texts([it for it in texts if it is not None]):
         raise ValueError("its `invariant`, `sent` or an `input` is damaged")
-    replays, time = saved.get("replays") is True, saved.get("violated_from_ns", 0)
-    if type(time) is not int or not 0 <= time < 2**64:
-        raise ValueError("its `violated_from_ns` is damaged")
-    if not isinstance(seed := saved.get("seed"), int | None):
-        raise ValueError("its `seed` is damaged")
-    rest = replays, time, seed, saved.get("ends_in_cycle") is True
+    time, namesakes, seed = (_number(saved, it) for it in ("violated_from_ns", "namesakes", "seed"))
+    replays, is_cycle = (saved.get(it) is True for it in ("replays", "ends_in_cycle"))
+    rest = replays, time or 0, seed, is_cycle, namesakes or 0
     return Counterexample(peers, dict(saved["model"]), script, inputs, sent, invariant, *rest)
+
+
+def _number(saved: dict[str, Any], name: str) -> int | None:
+    if (value := saved.get(name)) is None or (type(value) is int and 0 <= value < 2**64):
+        return value
+    raise ValueError(f"its `{name}` is damaged")
 
 
 def _are_texts(value: Any) -> bool:

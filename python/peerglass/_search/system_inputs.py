@@ -87,8 +87,8 @@ def _gap(owner: Owner, value: Any) -> str | None:
     """Returns the gap that `owner` has if it uses `value`."""
     if value is None:
         return None
-    # The grader wraps `os.urandom`.
-    if isinstance(value, FunctionType):
+    # The grader wraps `os.urandom` and `time.time`.
+    if isinstance(value, FunctionType | staticmethod):
         value = inspect.unwrap(value)
     # Built-in methods are equal but not identical, and other values may not compare at all.
     is_method = isinstance(value, BuiltinFunctionType)

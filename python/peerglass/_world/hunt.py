@@ -14,6 +14,7 @@ import traceback
 import warnings
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from random import Random
 from time import monotonic
@@ -22,6 +23,7 @@ from typing import TYPE_CHECKING
 from peerglass._interrupt import DeferredInterrupt
 from peerglass._native import PeerglassError
 from peerglass._scenario import unused_seed
+from peerglass._world.checks import awaiting_assertions, refuse_false
 from peerglass._world.faults import PARTITIONS, Fault, Injector, Line, Point
 from peerglass._world.found import Outcome, Plan, WorldFound
 from peerglass._world.frames import Signature
@@ -191,9 +193,11 @@ class Search:
                 world,
             ):
                 world._runner.inputs.cover(getattr(self.test, "__globals__", {}))
-                with world._runner.inputs.simulated():
-                    if inspect.isawaitable(result := self.test(world)):
-                        world.run(result)
+                # A crash may drop a coroutine that was about to be awaited.
+                awaiting = nullcontext() if plan.faults else awaiting_assertions()
+                with world._runner.inputs.simulated(), awaiting:
+                    result = self.test(world)
+                    refuse_false(world.run(result) if inspect.isawaitable(result) else result)
             world.check()
         except BaseException as why:  # `pytest.fail` raises no `Exception`.
             if _ends_search(why):

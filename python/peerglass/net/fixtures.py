@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 
+from peerglass._world.checks import NOT_AWAITED, refuse_false
 from peerglass.net import testing
 from peerglass.world import World
 
@@ -60,7 +61,7 @@ def assert_eventually() -> Iterator[Helper]:
     for coroutine in forgotten:
         coroutine.close()
     if forgotten:
-        pytest.fail("assert_eventually checked nothing: await it, or pass it to `world.run`")
+        pytest.fail(NOT_AWAITED)
 
 
 @pytest.fixture
@@ -90,7 +91,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     if not isinstance(world, World) or not inspect.iscoroutinefunction(test):
         return None
     wanted = inspect.signature(test).parameters
-    world.run(test(**{name: it for name, it in pyfuncitem.funcargs.items() if name in wanted}))
+    arguments = {name: it for name, it in pyfuncitem.funcargs.items() if name in wanted}
+    refuse_false(world.run(test(**arguments)))
     return True
 
 

@@ -11,9 +11,11 @@ import inspect
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
+from types import GeneratorType
 from typing import Any, Self
 
 from peerglass._native import PeerglassError
+from peerglass._warn import warn
 from peerglass.net import Net, Transport
 from peerglass.net._conformance import ConformanceError, check_transport
 from peerglass.net._time import Duration, _seconds
@@ -47,6 +49,7 @@ async def assert_eventually(condition: Callable[[], Any], *, timeout: Duration =
                 try:
                     value = condition()
                     if value := (await value if inspect.isawaitable(value) else value):
+                        _warn_if_always_true(value)
                         return value
                     failure, last = None, f"it last returned {value!r}"
                 except AssertionError as why:
@@ -57,6 +60,14 @@ async def assert_eventually(condition: Callable[[], Any], *, timeout: Duration =
         if not deadline.expired():
             raise
     raise AssertionError(f"the condition was not met within {timeout} s: {last}") from failure
+
+
+def _warn_if_always_true(value: object) -> None:
+    match value:
+        case GeneratorType():
+            warn("the condition returned a generator, which is always true: use `all(…)`")
+        case (False, str()):
+            warn(f"the condition returned {value!r}, which is true: use `assert holds, reason`")
 
 
 @dataclass(frozen=True, repr=False)
