@@ -13,6 +13,10 @@ from peerglass import PeerglassError
 from peerglass.assignment import _files, grade, layout, reports, safety
 from peerglass.assignment.task import FAILED, PASSED, Outcome, Task, Test
 
+IN_THREAD = """import threading
+    def check(): assert ok()
+    thread = threading.Thread(target=check); thread.start(); thread.join()"""
+
 OPEN = """
 from peerglass.assignment import points
 
@@ -114,6 +118,7 @@ def test_a_cap_is_a_fraction(cap: float) -> None:
         ("with safety(): ok() or pytest.fail('bad')", 0.5),
         ("with safety(), subtests.test(): assert ok(), 'bad'", 0.5),
         ("return ok()", None),
+        pytest.param(IN_THREAD, None, marks=pytest.mark.long, id="thread"),
     ],
 )
 def test_a_test_can_fail_without_raising_an_assertion(
@@ -126,6 +131,15 @@ def test_a_test_can_fail_without_raising_an_assertion(
     )
     outcome = graded(warm(folder), tmp_path, "BAD = 1")
     assert (outcome.status, outcome.cap) == (FAILED, cap)
+
+
+@pytest.mark.long
+def test_a_test_that_nothing_awaits_has_no_points(tmp_path: Path) -> None:
+    folder = layout.new(tmp_path / "blank")
+    source = "import unittest\nclass TestIt(unittest.TestCase):\n    async def test_it(self): pass"
+    (folder / "test_open.py").write_text(source)
+    outcome = graded(warm(folder), tmp_path, "")
+    assert not outcome.score and "nothing awaits" in outcome.says
 
 
 FAILS_ONCE = """

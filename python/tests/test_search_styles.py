@@ -234,6 +234,34 @@ def test_a_second_search_does_not_pass_on_what_the_first_has_left(
         assert "`Bank.start.__defaults__` changed" in str(found.gaps), found
 
 
+def test_nor_on_what_it_has_left_in_a_cache(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cache = "import functools\nstore = functools.cache(lambda peer: set())"
+    start = "def start(self, cx): self.balance, self.seen = 0, store(int(cx.me))"
+    source = BANK.format(f"{cache}\nclass Bank(Base):\n    {start}", ("balance",))
+    lab = imported(source, tmp_path / "src", monkeypatch).lab
+    for found in (lab.check(1), lab.check(1), lab.hunt(runs=30)):
+        assert "`store` changed" in str(found.gaps), found
+
+
+@pytest.mark.long
+def test_the_grader_keeps_a_property_over_a_crash(tmp_path: Path) -> None:
+    folder = layout.new(tmp_path / "blank")
+    (folder / "hidden/reference.py").unlink()
+    (folder / "test_open.py").write_text(
+        "import peerglass as pg\nfrom solution import Bank\n"
+        + BANK[BANK.index("def once") :]
+        + "def test_it():\n    found = lab.check(1, kinds=['crash'])\n    assert not found, found"
+    )
+    (folder / "hidden/test_hidden.py").unlink()
+    task = warm(folder)
+    assert graded(task, tmp_path, BANK.format(DURABLE["property"], ("balance", "seen"))).score
+    wrong = BANK.format(DURABLE["property"].replace("seen", "balance"), ("balance",))
+    says = graded(task, tmp_path, wrong).says
+    assert "assert 20 <= 10" in says and says.count("p1 crashes") == 1
+
+
 RARE = """
 import peerglass as pg
 NOBODY, ORDER = object(), [2, 5, 4, 1, 3]  # The sample of confirmed runs lacks this order.

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import pickle
 import random
+import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -439,3 +441,39 @@ def test_an_assertion_that_is_not_awaited_fails() -> None:
 def test_a_condition_that_is_always_true_warns(condition: Callable[[], object]) -> None:
     with World() as world, pytest.warns(UserWarning, match="the condition returned"):
         world.run(assert_eventually(condition))
+
+
+def test_a_peer_also_crashes_while_it_is_idle(tmp_path: Path) -> None:
+    async def shop(peer: net.Net) -> None:
+        carts: dict[str, int] = {}
+        peer.on("put")(lambda request: carts.update({request.text: 1}))
+        peer.on("get")(lambda request: carts[request.text])
+        await peer.run()
+
+    async def test(world: World) -> None:
+        world.start("shop", shop)
+        alice, to = world.open("alice"), world.introduce("alice", "shop")
+        with contextlib.suppress(PeerglassError, TimeoutError):
+            await alice.request(to, "put", "rolls")
+            await asyncio.sleep(40)
+            await alice.request(to, "get", "rolls")
+
+    found = World.hunt(test, runs=60, kinds=["crash"], max_faults=1)
+    assert isinstance(found.error, KeyError) and not found.gaps
+    assert World.recheck(test, found.save(tmp_path / "idle.json"), runs=1).path == found.path
+
+
+def test_the_crash_of_a_peer_that_has_slept_drops_no_callback_of_another() -> None:
+    async def shop(peer: net.Net) -> None:
+        async for item in peer:
+            if isinstance(item, net.Message):
+                time.sleep(1)
+                world.crash("shop")
+
+    async def test() -> None:
+        world.start("shop", shop)
+        sent = await world.open("alice").send(world.introduce("alice", "shop"), "rolls")
+        await sent.delivered(timeout=60)
+
+    with World() as world:
+        world.run(test())

@@ -85,9 +85,9 @@ def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Wat
     invariants = [it.invariant for it in watch.watched]
     finished: Result | None = None
     is_flaky = False  # A nondeterministic handler has caused a violation that did not recur.
-    while not (result := _attempt(scenario, request, protocol, gaps)).interrupt:
+    while not (result := _attempt(scenario, request, protocol)).interrupt:
         result.needed_runs = runs = max(runs, result.needed_runs)
-        gaps += probes.outside_inputs(shared, protocol.classes, result.replays, invariants)
+        gaps += *result.probed, *probes.outside_inputs(shared, protocol.classes, result, invariants)
         result.add_gaps(gaps, undecided=is_flaky)
         has_memory = watch.finds_memories(result)
         if has_memory and not is_check:
@@ -114,8 +114,7 @@ def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Wat
     return result
 
 
-def _attempt(scenario: Resolved, request: Request, protocol: Setup, gaps: list[str]) -> Result:
-    """Searches once. What its probes add to `gaps` also holds for later attempts."""
+def _attempt(scenario: Resolved, request: Request, protocol: Setup) -> Result:
     asks = [(ask.peer, index) for index, ask in request.asks]
     holder, peers = _platform.HeldFolder(), scenario.keys["peers"]
     with probes.system_inputs(protocol.classes) as inputs, SearchRngs(protocol.classes) as rngs:
@@ -141,7 +140,6 @@ def _attempt(scenario: Resolved, request: Request, protocol: Setup, gaps: list[s
         equals = [it for it in scenario.all_invariants if name_of(it) == finding.invariant]
         finding.example = counterexample.of_answer(request, peers, answer, len(equals[1:]))
         finding.remedy = _remedy(finding, protocol)
-    gaps += answer["probed"]
     # The other searches never claim to have tried every value.
     result.add_gaps(sorted(inputs | (rngs.gaps if request.method == "check" else set())))
     return result

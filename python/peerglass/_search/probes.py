@@ -24,13 +24,17 @@ from weakref import WeakKeyDictionary
 from peerglass._native import Context
 from peerglass._scenario.unreached import codes_of
 from peerglass._search.reach import may_read
+from peerglass._search.result import Result
 from peerglass._search.system_inputs import watching
 from peerglass.protocol import Protocol
 
 # CPython's flag `Py_TPFLAGS_IMMUTABLETYPE`, which marks built-in classes.
 _IMMUTABLE_TYPE = 1 << 8
+_CACHE = type(functools.cache(len))
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
+
+Classes = Sequence[type[Protocol]]
 
 
 class _ReversedSet(set[Any]):
@@ -107,7 +111,7 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
     return None
 
 
-def shared_state(protocols: Sequence[type[Protocol]]) -> dict[str, str]:
+def shared_state(protocols: Classes) -> dict[str, str]:
     """Returns a snapshot of the variables outside `self` that the handlers of `protocols` name.
 
     These are class attributes, globals, closures and default arguments, also of the functions and
@@ -120,11 +124,11 @@ def shared_state(protocols: Sequence[type[Protocol]]) -> dict[str, str]:
             # The attributes of a library's objects, such as loggers, are its caches.
             is_own = type(value).__module__ in modules
             attributes = getattr(value, "__dict__", None) if is_own else None
-            snapshot[name] = repr((value, attributes, _rng_state(value)))
+            snapshot[name] = repr((value, attributes, _hidden_state(value)))
     return snapshot
 
 
-def _own_classes(protocols: Sequence[type[Protocol]]) -> list[type]:
+def _own_classes(protocols: Classes) -> list[type]:
     return [of for protocol in protocols for of in protocol.__mro__ if of not in Protocol.__mro__]
 
 
@@ -140,12 +144,14 @@ def used_by(classes: Sequence[type | FunctionType]) -> list[type | FunctionType]
     return owners
 
 
-def _rng_state(value: Any) -> bytes | None:
+def _hidden_state(value: Any) -> object:
+    if isinstance(value, _CACHE):
+        return value.cache_info().currsize
     is_rng = type(value) is random.Random or type(value).__module__.startswith("numpy.random")
     return pickle.dumps(value) if is_rng else None
 
 
-def may_reach_numpy(protocols: Sequence[type[Protocol]]) -> bool:
+def may_reach_numpy(protocols: Classes) -> bool:
     """Returns whether handlers import NumPy, or it is loaded and they name code that may use it.
 
     That is any code outside the standard library and this package that `used_by` does not read.
@@ -172,10 +178,7 @@ def _module_of(value: Any) -> str:
 
 
 def outside_inputs(
-    snapshot: Mapping[str, str],
-    protocols: Sequence[type[Protocol]],
-    replays: bool = False,
-    invariants: Sequence[Any] = (),
+    snapshot: Mapping[str, str], protocols: Classes, result: Result, invariants: Sequence[Any]
 ) -> list[str]:
     """Returns a gap for each variable that differs from an earlier `shared_state`.
 
@@ -186,14 +189,17 @@ def outside_inputs(
     variables = _all_variables(protocols)
     functions = [it for it in used_by(_own_classes(protocols)) if isinstance(it, FunctionType)]
     now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
-    left.update(now.items() - snapshot.items())
+    for name, value in now.items() - snapshot.items():
+        # A cache may grow, unless handlers keep their state in it.
+        if (result.difference and result.probed) or not isinstance(variables[name], _CACHE):
+            left[name] = value
 
     def is_harmless(name: str) -> bool:
         value, own = variables[name], name.rpartition(".")[2]
         pairs = itertools.pairwise(word for it in functions for word in names(it.__code__, ("",)))
         is_log = {then for used, then in pairs if used == own} == {"append"}
         is_log = is_log and type(value) in (list, deque) and not may_read(invariants, own, value)
-        return is_log or (replays and _is_time_or_cx(value))
+        return is_log or (result.replays and _is_time_or_cx(value))
 
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
@@ -203,7 +209,7 @@ def outside_inputs(
     ]
 
 
-def _all_variables(protocols: Sequence[type[Protocol]]) -> dict[str, Any]:
+def _all_variables(protocols: Classes) -> dict[str, Any]:
     owners = used_by(_own_classes(protocols))
     return {name: value for owner in owners for name, value in _variables(owner).items()}
 
@@ -217,7 +223,7 @@ def _is_time_or_cx(value: Any) -> bool:
 
 
 @contextlib.contextmanager
-def system_inputs(protocols: Sequence[type[Protocol]]) -> Iterator[set[str]]:
+def system_inputs(protocols: Classes) -> Iterator[set[str]]:
     """Yields a set that gets a gap for each clock and RNG of the system that the block reads."""
     gaps: set[str] = set()
     with contextlib.ExitStack() as stack:
@@ -230,7 +236,7 @@ def system_inputs(protocols: Sequence[type[Protocol]]) -> Iterator[set[str]]:
         yield gaps
 
 
-def our_private_names(protocols: Sequence[type[Protocol]]) -> set[str]:
+def our_private_names(protocols: Classes) -> set[str]:
     """Returns the private attributes that the classes of this package among `protocols` set."""
     bases = {of for it in protocols for of in it.__mro__ if of.__module__.startswith("peerglass.")}
     methods = [it for of in bases for it in vars(of).values() if isinstance(it, FunctionType)]
@@ -239,7 +245,7 @@ def our_private_names(protocols: Sequence[type[Protocol]]) -> set[str]:
     }
 
 
-def stand_ins(protocols: Sequence[type[Protocol]]) -> list[type]:
+def stand_ins(protocols: Classes) -> list[type]:
     """Returns the grader's stand-ins among the classes. Their code is in the solution's process."""
     return [of for of in _own_classes(protocols) if "__peerglass_channel__" in vars(of)]
 

@@ -59,6 +59,8 @@ class Result:
     request: Request
     finding: Finding | None = None
     gaps: Sequence[str] = ()
+    probed: Sequence[str] = ()
+    """The gaps from the engine's probes, which also hold if the search starts over."""
     is_undecided: bool = False
     has_rest_invariants: bool = False
     rested: bool = False

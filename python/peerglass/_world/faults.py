@@ -52,6 +52,8 @@ class Fault:
     lasting: float
     targets: tuple[str, ...]
     """The peer that crashes, one side of the partition, or the transport."""
+    delay: float = 0
+    """The seconds between the point and the fault."""
 
     def __str__(self) -> str:
         names, lasting = ", ".join(self.targets), f"{self.lasting:g} s"
@@ -108,9 +110,16 @@ class Injector:
 
     def _inject_at(self, point: Point, step: Step) -> None:
         for fault in self._faults:
-            if fault.at == point and self._is_possible(fault):
-                self.injected.append(Injected(fault, self._loop.time(), _in_words(point, step)))
-                self._inject(fault)
+            if fault.at == point and fault.delay:
+                where = f"{fault.delay:g} s have passed since {_in_words(point, step)}"
+                self._loop.call_later(fault.delay, self._try, fault, where)
+            elif fault.at == point:
+                self._try(fault, _in_words(point, step))
+
+    def _try(self, fault: Fault, where: str) -> None:
+        if self._is_possible(fault) and not self._loop.is_ending:
+            self.injected.append(Injected(fault, self._loop.time(), where))
+            self._inject(fault)
 
     def _is_possible(self, fault: Fault) -> bool:
         world, targets = self._world, set(fault.targets)

@@ -175,10 +175,11 @@ def _parse_fault(saved: Any) -> Fault:
             kind in _search.FAULTS
             and (type(at.get("step")), type(at.get("is_after"))) == (int, bool)
             and _is_time(lasting)
+            and _is_time(delay := saved.get("delay", 0))
             and all(isinstance(it, str) for it in targets)
         ):
             point = Point(peer, function, at["step"], at["is_after"])
-            return Fault(kind, point, lasting, tuple(targets))
+            return Fault(kind, point, lasting, tuple(targets), delay)
     raise ValueError("one of its `faults` is damaged")
 
 

@@ -3,6 +3,7 @@
 The search makes chains of runs. Each begins with a new seed and no fault, and each further run adds
 one fault at a point that the previous run has passed. Later faults thus also hit the recovery from
 earlier ones. Crashes go round the lines at which tasks wait, however often each of them runs.
+A chain ends with a run in which one peer crashes while it is idle.
 """
 
 from __future__ import annotations
@@ -37,6 +38,9 @@ Test = Callable[["World"], object]
 
 _LENGTHS = (1 / 30_000, 1 / 3000, 1 / 300, 1 / 30, 1 / 10, 1 / 2, 1)
 """The durations of faults, as fractions of the longest."""
+
+_IDLE_LENGTHS = (1 / 300, 1 / 30, 1 / 10)
+"""The same for the time before an idle peer crashes, and for its outage."""
 
 _DATE = "2025-01-01"
 """All runs begin then, so that a failure also recurs on another day."""
@@ -126,11 +130,14 @@ class Search:
     def _chains(self, transports: Mapping[str, float], choices: Choices) -> Iterator[Outcome]:
         seed = 0
         while True:
-            yield (last := self._run(Plan(seed, transports, [])))
+            first = last = self._run(Plan(seed, transports, []))
+            yield first
             choices.check_names(last.world)
             for _ in range(self.rng.randint(1, choices.max_faults) if choices.max_faults else 0):
                 if fault := choices.fault(self.rng, last):
                     yield (last := self._run(Plan(seed, transports, [*last.plan.faults, fault])))
+            if fault := choices.idle_crash(Random(seed), first):
+                yield self._run(Plan(seed, transports, [fault]))
             seed = self.rng.randrange(1, 2**32)
 
     def _moved(self, plan: Plan, last: Outcome, tries: Counter[Line]) -> Plan:
@@ -241,8 +248,7 @@ class Choices:
         lasting = min(float(f"{rng.choice(_LENGTHS) * self.max_outage:.2g}"), self.max_outage)
         peers = list(last.world._applications)
         if kind == "crash":
-            lines = _lines(last, peers if self.may_crash is None else self.may_crash)
-            point = _point(rng, lines, self._crashes)
+            point = _point(rng, self._crashable(last), self._crashes)
             return point and Fault(kind, point, lasting, (str(point.peer),))
         if kind not in PARTITIONS:
             targets = [rng.choice(list(last.world._transports))]
@@ -252,6 +258,17 @@ class Choices:
             return None
         point = _point(rng, last.injector.points, Counter())
         return point and Fault(kind, point, lasting, tuple(targets))
+
+    def idle_crash(self, rng: Random, run: Outcome) -> Fault | None:
+        """Returns a crash some time after a step. One at the step also loses the peer's reply."""
+        if "crash" not in self.kinds or not self.max_faults:
+            return None
+        point = _point(rng, self._crashable(run), Counter())
+        delay, lasting = (rng.choice(_IDLE_LENGTHS) * self.max_outage for _ in range(2))
+        return point and Fault("crash", point, lasting, (str(point.peer),), delay)
+
+    def _crashable(self, run: Outcome) -> dict[Line, list[Point]]:
+        return _lines(run, run.world._applications if self.may_crash is None else self.may_crash)
 
 
 def _ends_search(error: BaseException) -> bool:

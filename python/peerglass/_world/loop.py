@@ -193,8 +193,10 @@ class _Loop(asyncio.SelectorEventLoop):
     def block(self, seconds: float) -> None:
         """Lets time pass in which no callback runs, as `time.sleep` does."""
         end = self._now + seconds
+        # The callbacks of other peers that become ready must not die with the sleeping process.
+        neutral = self._context_of(self.test, copy_context())
         while self._now < end and not self.is_closed():
-            self._advance(end - self._now)
+            neutral.run(self._advance, end - self._now)
 
     def time(self) -> float:
         return self._now

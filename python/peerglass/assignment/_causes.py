@@ -20,10 +20,12 @@ class Cause(StrEnum):
     """The test failed at an `assert` without a message."""
     BARE_INVARIANT = auto()
     """An invariant did so."""
+    BARE_SEARCH = auto()
+    """An invariant did so in a search whose result is the test's message."""
 
     @property
     def is_bare(self) -> bool:
-        return self in (Cause.BARE_TEST, Cause.BARE_INVARIANT)
+        return self in (Cause.BARE_TEST, Cause.BARE_INVARIANT, Cause.BARE_SEARCH)
 
 
 class Failure(NamedTuple):

@@ -89,22 +89,25 @@ def _of_assertion(why: AssertionError) -> Cause:
     candidates: list[Any] = [why, why.__context__, *why.args, *variables]
     for it in candidates:
         if issubclass(type(it), InvariantViolated):
-            return _of_violation(it._violation)
+            return Cause.BARE_INVARIANT if _is_bare(it._violation) else Cause.OTHER
         if type(it) is Found and it and (it.broken or str(it)) in str(why):
             if (result := it._result).finding:
-                return _of_violation(result.finding.violation)
+                bare = Cause.BARE_SEARCH if it in why.args else Cause.BARE_INVARIANT
+                return bare if _is_bare(result.finding.violation) else Cause.OTHER
             is_at_limit = result.at_state_limit and not result.replays
             return Cause.STATE_LIMIT if is_at_limit else Cause.INCOMPLETE_SEARCH
     return Cause.OTHER
 
 
-def _of_violation(violation: Violation | None) -> Cause:
-    return Cause.BARE_INVARIANT if violation and violation.found == BARE_ASSERTION else Cause.OTHER
+def _is_bare(violation: Violation | None) -> bool:
+    return violation is not None and violation.found == BARE_ASSERTION
 
 
 def with_values(bare: str, cause: Cause, rewritten: str) -> str:
     """Returns the explanation that pytest's rewriting gave, after the assertion's source."""
-    first = bare.partition("\n")[0]
+    first, _, events = bare.partition("\n")
+    if cause is Cause.BARE_SEARCH:  # pytest abbreviates a message that is no string.
+        return "\n".join([*rewritten.splitlines()[:1], events])
     return f"{first}\n{rewritten}" if cause is Cause.BARE_TEST else rewritten
 
 

@@ -124,6 +124,7 @@ def describe(kind: type) -> dict[str, Any]:
         about["exception"] = [base for base in kind.__bases__ if issubclass(base, Exception)]
     elif issubclass(kind, Protocol):
         about["survives"] = survivors(kind)
+        about["computed"] = [it for it in about["survives"] if hasattr(members.get(it), "__set__")]
         about["shows"] = hasattr(kind, "__peerglass_show__")
         if kind.on_unreachable is Protocol.on_unreachable:
             # The checker explores this event only for a class that handles it.
@@ -182,6 +183,7 @@ def _proxy_class(name: str, about: dict[str, Any]) -> type:
     if "survives" in about:
         bases.append(Protocol)
         body["survives"] = tuple(map(str, about["survives"]))
+        body |= {_identifier(it): _computed(it) for it in about.get("computed", ())}
         if about.get("shows"):
             body["__peerglass_show__"] = _fields
     kind = _ProxyType(name, tuple(bases), body)
@@ -191,6 +193,16 @@ def _proxy_class(name: str, about: dict[str, Any]) -> type:
         for part in ("__dataclass_fields__", "__dataclass_params__", "__match_args__"):
             setattr(kind, part, getattr(plain, part))
     return kind
+
+
+def _computed(name: str) -> property:
+    """Stands for a property that survives. The engine would otherwise look for it in `__dict__`."""
+
+    def get(peer: Proxy) -> Any:
+        cached = local.__get__(peer)
+        return cached[name] if name in cached else peer.__getattr__(name)
+
+    return property(get)
 
 
 def _fields(peer: Proxy, _kept: object = None) -> Any:

@@ -8,6 +8,7 @@ import inspect
 import io
 import os
 import sys
+import unittest
 from collections.abc import Iterator
 from pathlib import Path
 from types import ModuleType
@@ -61,6 +62,7 @@ class Session:
             *(f"--ignore={folder}/hidden/{name}" for name in ("correct", "wrong")),
             *("-p", "no:cacheprovider", "-p", "no:faulthandler"),
             f"--assert={'rewrite' if self._explains else 'plain'}",
+            *("-W", "error::pytest.PytestUnhandledThreadExceptionWarning"),
             *("--capture=sys", "--tb=native"),
             *(["--collect-only"] if self._nodeid is None else []),
             # Relative, because pytest takes a `[` in the folder's path for a test's parameters.
@@ -93,7 +95,13 @@ class Session:
         items[:] = [item for item in items if self._nodeid in (None, item.nodeid)]
 
     def pytest_runtest_call(self, item: pytest.Item) -> None:
-        """Fails a test that returns `False`, of which pytest only warns."""
+        """Fails a test that returns `False` or is never awaited, of which pytest only warns."""
+        case = getattr(item, "instance", None)
+        is_plain = isinstance(case, unittest.TestCase) and not isinstance(
+            case, unittest.IsolatedAsyncioTestCase
+        )
+        if is_plain and inspect.iscoroutinefunction(getattr(case, item.name, None)):
+            self.fail("nothing awaits the test: derive its class from IsolatedAsyncioTestCase")
         if type(item) is not pytest.Function or inspect.iscoroutinefunction(test := item.obj):
             return
 
