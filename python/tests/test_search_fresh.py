@@ -239,3 +239,50 @@ print(pg.Scenario(Basket, peers=2, asks=[pg.ask(0, 0)], invariants=laws).hunt(ru
 def test_a_hunt_is_the_same_under_every_hash_seed() -> None:
     (report,) = {python("-c", BASKET, PYTHONHASHSEED=it).stdout for it in "123"}
     assert "is violated" in report
+
+
+@pytest.mark.parametrize("seed", seeds(range(10)))
+def test_a_short_hunt_copies_the_only_message(seed: int) -> None:
+    class Durable(Bank):
+        survives = ("balance",)
+
+    found = bank(Durable).hunt(runs=20, seed=seed)
+    assert found.broken and bank(Durable).hunt(runs=found.runs, seed=seed).path == found.path
+
+
+class Briefly(Bank):
+    """Has a log that is out of order until its timer fires."""
+
+    def start(self, cx: pg.Context) -> None:
+        self.log, self.debts = [1, 2], defaultdict[int, int](int)
+
+    def on_message(self, sender: pg.Peer, amount: int, cx: pg.Context) -> None:
+        self.log = [2, 1]
+        cx.wake_in("1 ms")
+
+    def on_timer(self, timer: None, cx: pg.Context) -> None:
+        self.log = [1, 2]
+
+
+def sorts(world: pg.World) -> None:
+    for peer in world.peers:
+        getattr(peer.state, "log", []).sort()
+
+
+def ordered(world: pg.World) -> None:
+    assert all(getattr(peer.state, "log", []) != [2, 1] for peer in world.peers)
+
+
+def test_an_invariant_that_sorts_after_every_event_hides_nothing() -> None:
+    with pytest.raises(pg.InvariantViolated, match="ordered"):
+        bank(Briefly).but(invariants=[sorts, ordered], every_event=True).simulate()
+
+
+def test_an_invariant_that_sorts_a_replayed_peer_leaves_the_search_undecided() -> None:
+    class Uncopied(Briefly):
+        def __init__(self) -> None:
+            self.me = self
+
+    found = search("hunt", bank(Uncopied).but(invariants=[sorts, ordered]))
+    assert not found.decided and "an invariant changes the state" in str(found.gaps)
+    assert not search("hunt", bank(Uncopied, lambda world: not world.peers[0].state.debts[0]))

@@ -18,7 +18,9 @@
 //! | `strategy` | chooses the events of a run |
 //! | `corpus` | the rarely seen states from which later runs start |
 //! | `timeline` | makes the runs that last as long as the scenario |
+//! | `sweep` | makes the last runs of a short search, each with one fault of a message |
 //! | `settle` | ends a run without faults, and decides the at-rest invariants |
+//! | `cycle` | finds the livelocks that settling alone does not show |
 //! | `shrink` | removes what a counterexample does not need |
 //! | `conclusion` | builds the result |
 //! | `recheck` | looks for a recorded bug in a changed protocol |
@@ -26,6 +28,7 @@
 mod burst;
 mod conclusion;
 mod corpus;
+mod cycle;
 mod explorer;
 mod options;
 mod recheck;
@@ -33,6 +36,7 @@ mod runner;
 mod settle;
 mod shrink;
 mod strategy;
+mod sweep;
 mod timeline;
 
 use crate::gap::Gap;
@@ -151,14 +155,14 @@ fn search<S: System>(
             return conclude(runner, None, Vec::new());
         }
         if let Err(stop) = ended {
-            let (stop, cues) = shrink::shrink(runner, stop);
-            return conclude(runner, Some(stop), cues);
+            return conclude_shrunk(runner, stop);
         }
         // This is the long run, if one was due.
         runner.sample();
         match should_continue(runner) {
             Ok(true) => {}
-            ended => return conclude(runner, ended.err().map(Stop::Failed), Vec::new()),
+            Ok(false) => break,
+            Err(why) => return conclude(runner, Some(Stop::Failed(why)), Vec::new()),
         }
         let world = &runner.world;
         if world.locals() > MAX_LOCALS || world.calls() > MAX_CALLS || runner.states() > MAX_STATES
@@ -167,4 +171,16 @@ fn search<S: System>(
             explorer.forget();
         }
     }
+    match runner.sweep() {
+        Ok(()) => conclude(runner, None, Vec::new()),
+        Err(stop) => conclude_shrunk(runner, stop),
+    }
+}
+
+fn conclude_shrunk<S: System>(
+    runner: &mut Runner<'_, '_, S>,
+    stop: Stop<S::Error>,
+) -> Result<Exploration<S>, Aborted<S>> {
+    let (stop, cues) = shrink::shrink(runner, stop);
+    conclude(runner, Some(stop), cues)
 }

@@ -21,6 +21,7 @@ mod fresh;
 mod global_rngs;
 mod handlers;
 mod order;
+mod path;
 mod probes;
 mod replays;
 pub(crate) mod request;
@@ -32,13 +33,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use peerglass_check::hunt::{hunt, recheck};
-use peerglass_check::path::{Detail, What};
+use peerglass_check::path::What;
 use peerglass_check::search::{Aborted, Exploration, Invariant};
-use peerglass_check::{Gap, InjectedFault, Model, Moment, View, explore_under};
+use peerglass_check::{Gap, Model, Moment, View, explore_under};
 use peerglass_core::Key;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{IntoPyDict, PyDict, PyString};
+use pyo3::types::{IntoPyDict, PyDict};
 
 use crate::class::{Class, Setup};
 use crate::data::Data;
@@ -111,6 +112,8 @@ pub(crate) struct ClassSystem {
     has_time_left: Py<PyAny>,
     /// Whether the class overrides `on_unreachable`.
     handles_unreachable: bool,
+    /// For each peer, whether an attribute that survives is kept outside its `__dict__`.
+    saves_a_property: Vec<bool>,
     /// Whether a handler has called `cx.done`. Otherwise an event `done` is the protocol's own.
     has_ended_asks: Cell<bool>,
     /// The cache of histories; `None` while the search does not track the order of asks.
@@ -119,6 +122,8 @@ pub(crate) struct ClassSystem {
     lacks_history: Cell<bool>,
     /// Descriptions of the coverage gaps that only Python code can cause.
     gaps: RefCell<BTreeSet<String>>,
+    /// Whether one of those leaves an invariant undecided.
+    is_undecided: Cell<bool>,
     /// The remaining number of handler calls to repeat as a test of determinism.
     probes: Cell<u64>,
     /// Whether an invariant has mutated a view that is no longer in `shown`.
@@ -190,10 +195,12 @@ pub(crate) fn search(
         lacks_clock: Cell::new(false),
         runs: Cell::new(1),
         handles_unreachable: class.classes(py).iter().any(overrides),
+        saves_a_property: Vec::from_iter((0..peers as u32).map(|it| class.saves_a_property(it))),
         has_ended_asks: Cell::new(false),
         histories: None,
         lacks_history: Cell::new(false),
         gaps: RefCell::default(),
+        is_undecided: Cell::new(false),
         probes: Cell::new(match method {
             Method::Hunt(_) => PROBED_CALLS,
             _ => u64::MAX,
@@ -222,6 +229,7 @@ pub(crate) fn search(
     found.set_item("replays", system.replays.is_some())?;
     found.set_item("needed_runs", system.runs.get())?;
     found.set_item("is_nondeterministic", system.is_nondeterministic())?;
+    found.set_item("is_undecided", system.is_undecided.get())?;
     found.set_item("probed", Vec::from_iter(system.gaps.take()))?;
     if let Some(difference) = system.difference.take() {
         found.set_item("difference", difference.text)?;
@@ -437,9 +445,14 @@ impl ClassSystem {
         views: &[View<'_, Self>],
         peers: &dyn Fn() -> PyResult<Vec<Bound<'py, PyAny>>>,
     ) -> PyResult<Option<String>> {
+        if self.replays.is_some() {
+            let peers = peers()?;
+            let judge = || self.verdict_on(py, invariants, goal, views, peers.clone());
+            return self.watching_originals(&peers, judge);
+        }
         // Copies are cached until an invariant has mutated one, which may hide a violation from
         // the next invariant. From then on, each gets its own.
-        if self.shown.borrow().is_some() || self.replays.is_some() {
+        if self.shown.borrow().is_some() {
             return self.verdict_on(py, invariants, goal, views, peers()?);
         }
         for invariant in invariants.chunks(1) {
@@ -465,7 +478,7 @@ impl ClassSystem {
             world.setattr(intern!(py, "_asks"), history)?;
         }
         let verdict = || {
-            let note_untimed = &mut |invariant: &str| self.note(&probes::untimed_gap(invariant));
+            let note_untimed = &mut |name: &str| self.note_undecided(&probes::untimed_gap(name));
             if let Some((invariant, says)) = judge(invariants, &world, note_untimed)? {
                 return Ok(Some(format!("{invariant}{NAME_SEPARATOR}{says}")));
             }
@@ -606,92 +619,4 @@ impl ClassSystem {
         };
         (0..).zip(views).map(view).collect()
     }
-
-    /// Converts a path to one dict per event, which the Python package formats.
-    fn path<'py>(
-        &self,
-        py: Python<'py>,
-        path: &[Moment<Self>],
-        details: &[Detail],
-    ) -> PyResult<Vec<Bound<'py, PyDict>>> {
-        path.iter()
-            .zip(details)
-            .map(|(moment, detail)| self.moment(py, moment, detail))
-            .collect()
-    }
-
-    fn moment<'py>(
-        &self,
-        py: Python<'py>,
-        moment: &Moment<Self>,
-        detail: &Detail,
-    ) -> PyResult<Bound<'py, PyDict>> {
-        let dict = PyDict::new(py);
-        dict.set_item("peer", moment.peer)?;
-        let (what, from, value) = match &moment.what {
-            What::Start => ("start", None, py.None()),
-            What::Crash => ("crash", None, py.None()),
-            What::Message { from, .. } if detail.is_unreachable => {
-                ("unreachable", Some(*from), py.None())
-            }
-            What::Message { from, message } => {
-                let what = if detail.is_cut_off {
-                    "cut_off"
-                } else {
-                    "message"
-                };
-                (what, Some(*from), message.data.to_python(py)?.unbind())
-            }
-            What::Timer(timer) => ("timer", None, timer.to_python(py)?.unbind()),
-            What::Ask(number) => {
-                let ask = &self.class.asks[self.asks[moment.peer][*number]];
-                ("ask", None, ask.clone_ref(py))
-            }
-        };
-        dict.set_item("what", what)?;
-        dict.set_item("from", from)?;
-        dict.set_item("value", value)?;
-        let surprise = moment.surprise.filter(|_| !detail.is_cut_off);
-        let partition = detail.is_partitioned.then_some("partition");
-        dict.set_item("surprise", partition.or(surprise.map(InjectedFault::name)))?;
-        let sent = moment
-            .sent
-            .iter()
-            .map(|(to, message)| Ok((*to, message.data.to_python(py)?)));
-        dict.set_item("sent", sent.collect::<PyResult<Vec<_>>>()?)?;
-        let told = moment
-            .told
-            .iter()
-            .map(|(name, fields)| ClassEvent::of(name, fields.clone()).to_python(py));
-        dict.set_item("told", told.collect::<PyResult<Vec<_>>>()?)?;
-        let before = self.attributes(py, moment.peer, moment.before.as_ref())?;
-        let after = self.attributes(py, moment.peer, moment.after.as_ref())?;
-        dict.set_item("changed", changed(py, before.as_ref(), after.as_ref())?)?;
-        Ok(dict)
-    }
-}
-
-/// A changed attribute: its name, old value and new value.
-type Changed<'py> = (Bound<'py, PyAny>, Bound<'py, PyAny>, Bound<'py, PyAny>);
-
-/// Returns the attributes that differ between two states.
-fn changed<'py>(
-    py: Python<'py>,
-    before: Option<&Data>,
-    after: Option<&Data>,
-) -> PyResult<Vec<Changed<'py>>> {
-    let (Some(Data::Map(before)), Some(Data::Map(after))) = (before, after) else {
-        return Ok(Vec::new());
-    };
-    let mut found = Vec::new();
-    for (name, value) in after {
-        let old = before.iter().find(|(known, _)| known == name);
-        if old.is_none_or(|(_, old)| old != value) {
-            let old = old.map_or(Ok(PyString::new(py, "–").into_any()), |(_, old)| {
-                old.to_python(py)
-            });
-            found.push((name.to_python(py)?, old?, value.to_python(py)?));
-        }
-    }
-    Ok(found)
 }

@@ -55,6 +55,8 @@ pub(crate) struct InvariantFunctions {
     name: &'static str,
     says: &'static str,
     every_event: bool,
+    /// Whether an invariant has mutated a world that it shared with others.
+    has_mutated: bool,
     /// Each event as a `peerglass.Emission`, by its sequence number in the run. Without this cache,
     /// checking after every event would convert each event once for every later one.
     emissions: Vec<Option<Py<PyAny>>>,
@@ -109,6 +111,7 @@ impl InvariantFunctions {
             name: "python",
             says: ALWAYS,
             every_event: class.every_event || class.progress_within.is_some(),
+            has_mutated: false,
             emissions: Vec::new(),
             violated_since: None,
             next_check: Time::ZERO,
@@ -128,7 +131,7 @@ impl InvariantFunctions {
     }
 
     /// Gives each invariant its own copy of the peers, which it may mutate. After every event that
-    /// would multiply the cost of a run, so there they share one.
+    /// would multiply the cost of a run, so there they share one until it is mutated.
     fn judge(
         &mut self,
         py: Python<'_>,
@@ -136,9 +139,17 @@ impl InvariantFunctions {
         invariants: &[Py<PyAny>],
         is_durable_only: bool,
     ) -> PyResult<Broken> {
-        let is_shared = view.config().every_event && !view.is_end();
-        for some in invariants.chunks(if is_shared { usize::MAX } else { 1 }) {
-            let world = self.world(py, view, is_durable_only)?;
+        let is_frequent = view.config().every_event && !view.is_end();
+        if is_frequent && invariants.len() > 1 && !self.has_mutated {
+            let (world, copies) = self.world(py, view, is_durable_only)?;
+            let broken = judge(invariants, &world, &mut |_| ())?;
+            self.has_mutated = !copies.iter().all(|it| it.is_intact().unwrap_or(false));
+            if !self.has_mutated {
+                return Ok(broken);
+            }
+        }
+        for some in invariants.chunks(1) {
+            let (world, _) = self.world(py, view, is_durable_only)?;
             if let Some(broken) = judge(some, &world, &mut |_| ())? {
                 return Ok(Some(broken));
             }
@@ -193,8 +204,8 @@ impl InvariantFunctions {
         py: Python<'py>,
         view: &Simulated<'_>,
         is_durable_only: bool,
-    ) -> PyResult<Bound<'py, PyAny>> {
-        let mut peers = Vec::new();
+    ) -> PyResult<(Bound<'py, PyAny>, Vec<PeerCopy<'py>>)> {
+        let mut copies = Vec::new();
         let mut timeline = Vec::new();
         for (peer, class_peer) in view.peers() {
             let mut events = Vec::new();
@@ -209,15 +220,25 @@ impl InvariantFunctions {
                 }
                 object => object.cloned(),
             };
-            let state = object.map(|object| copy(view.config(), peer.0, &object));
-            peers.push(seen(py, peer.0, state, view.alive(peer), events)?);
+            let copied = object
+                .as_ref()
+                .and_then(|it| copy(view.config(), peer.0, it).ok());
+            let (copy, state) = copied.unzip();
+            // An object that holds a lock or a file has no copy.
+            let object = copy.or(object).map(Bound::unbind);
+            let seen = seen(py, peer.0, object, view.alive(peer), events.clone())?;
+            copies.push(PeerCopy {
+                seen,
+                state,
+                events,
+            });
         }
         timeline.sort_by_key(|(order, _)| *order);
         let timeline = PyTuple::new(py, timeline.into_iter().map(|(_, emission)| emission))?;
-        let world = world(py, peers)?;
+        let world = world(py, copies.iter().map(|it| it.seen.clone()).collect())?;
         world.setattr(intern!(py, "_timed"), (view.now().as_secs_f64(), timeline))?;
         world.setattr(intern!(py, "_asks"), view.config().ledger.outcome())?;
-        Ok(world)
+        Ok((world, copies))
     }
 
     fn emission<'py>(
@@ -247,11 +268,35 @@ impl InvariantFunctions {
     }
 }
 
+/// A `SeenPeer`, and the values from which it was made.
+struct PeerCopy<'py> {
+    seen: Bound<'py, PyAny>,
+    state: Option<Data>,
+    events: Vec<Bound<'py, PyAny>>,
+}
+
+impl PeerCopy<'_> {
+    /// Returns whether the `SeenPeer` still has those values.
+    fn is_intact(&self) -> PyResult<bool> {
+        if let Some(state) = &self.state
+            && state_of(&self.seen.getattr("state")?)? != *state
+        {
+            return Ok(false);
+        }
+        let events = PyList::new(self.seen.py(), &self.events)?;
+        self.seen.getattr("events")?.eq(events)
+    }
+}
+
 /// Copies a peer's object for invariants, whose mutations (`log.sort()`) must not affect the run.
-/// An object that cannot be copied, because it holds a lock or a file, is returned as it is.
-fn copy(class: &Class, peer: u32, object: &Bound<'_, PyAny>) -> Py<PyAny> {
-    let copy = state_of(object).and_then(|state| class.object(object.py(), peer, Some(&state)));
-    copy.unwrap_or_else(|_| object.clone()).unbind()
+/// Also returns its attributes.
+fn copy<'py>(
+    class: &Class,
+    peer: u32,
+    object: &Bound<'py, PyAny>,
+) -> PyResult<(Bound<'py, PyAny>, Data)> {
+    let state = state_of(object)?;
+    Ok((class.object(object.py(), peer, Some(&state))?, state))
 }
 
 /// Returns the attributes of a peer's object, if they can be copied.

@@ -53,6 +53,8 @@ pub struct Recorded {
     pub sent: Vec<String>,
     /// The time from which an at-rest invariant was violated. Each run lasts at least this long.
     pub violated_from: Duration,
+    /// Set if the last cues are a livelock's cycle, as in a counterexample of the model checker.
+    pub ends_in_cycle: bool,
 }
 
 /// Replays `recorded` and similar runs. The fault settings in `options` are ignored.
@@ -73,6 +75,8 @@ pub fn recheck<'l, S: System>(
     let mut runner = Runner::new(system, &options, always, at_rest);
     runner.is_limited = true;
     runner.saved_until = Some(recorded.violated_from);
+    runner.keeps_visits = recorded.ends_in_cycle;
+    runner.expects_cycle = recorded.ends_in_cycle;
     let mut matcher = Matcher::new(recorded);
     let mut skipped = Vec::new();
     let mut stop = runner.repeat(&recorded.cues, &mut skipped).err();
@@ -160,6 +164,7 @@ fn vary<S: System>(
     runner: &mut Runner<'_, '_, S>,
     matcher: &mut Matcher<'_>,
 ) -> Result<(), Stop<S::Error>> {
+    runner.expects_cycle = false;
     let mut explorer = Explorer::new(0);
     let mut rng = Rng::new(0);
     let end = runner.totals.steps + VARIED_STEPS;

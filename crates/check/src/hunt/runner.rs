@@ -5,6 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use peerglass_core::Rng;
 
+use super::cycle::Visit;
 use super::options::Hunt;
 use super::settle::Stuck;
 use crate::gap::{Gap, Gaps};
@@ -77,6 +78,8 @@ pub(super) struct Run {
     pub(super) has_ticked: bool,
     /// The number of ticks.
     pub(super) ticks: usize,
+    /// The latest events, if [`Runner::keeps_visits`] is set.
+    pub(super) visits: Vec<Visit>,
 }
 
 /// The sums over all runs.
@@ -119,6 +122,10 @@ pub(super) struct Runner<'s, 'l, S: System> {
     pub(super) saved_until: Option<Duration>,
     /// Enables the time and memory limits. They must not cut a run that is known to fail.
     pub(super) is_limited: bool,
+    /// Set once a livelock is suspected, because copying each state takes time.
+    pub(super) keeps_visits: bool,
+    /// Set while the scripts are those of a livelock that the model checker has found.
+    pub(super) expects_cycle: bool,
     /// The invariants that must hold when the system is quiescent.
     pub(super) at_rest: Option<Invariant<'l, S>>,
     /// The invariants that must hold in every state.
@@ -157,6 +164,8 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
             until_events: usize::MAX,
             saved_until: None,
             is_limited: false,
+            keeps_visits: false,
+            expects_cycle: false,
             evaluated: HashSet::default(),
             evaluated_at_rest: HashMap::default(),
             has_stateful_invariants: false,
@@ -382,6 +391,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         let Some((action, flight)) = self.action(&mut cue) else {
             return Ok(false);
         };
+        self.visit(action);
         let peer = cue.peer as usize;
         let drawn = (cue.outcome, cue.salt);
         let is_timely = matches!(cue.act, Act::Fire { is_timely, .. } if is_timely);
@@ -424,6 +434,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     }
 
     fn global_event(&mut self, act: Act) -> Result<(), Stop<S::Error>> {
+        self.run.visits.clear();
         match &act {
             Act::Partition(partition) => {
                 self.run.faults.count_partition(partition.is_lasting);
@@ -634,6 +645,7 @@ impl Run {
             has_sent: false,
             has_ticked: false,
             ticks: 0,
+            visits: Vec::new(),
         }
     }
 }

@@ -86,6 +86,9 @@ impl Streak {
 impl<S: System> Runner<'_, '_, S> {
     /// Lets the run settle, if there are at-rest invariants or it has to last longer.
     pub(super) fn settle(&mut self) -> Result<(), Stop<S::Error>> {
+        if self.expects_cycle {
+            self.judge_cycle(self.run.cues.len())?;
+        }
         let mut is_late = false;
         match self.run_without_faults(&mut is_late) {
             Err(Stop::Cut(Some(gap))) if is_late && self.is_due_to_length(gap) => {
@@ -127,7 +130,17 @@ impl<S: System> Runner<'_, '_, S> {
         }
         *is_late = is_repeated && !is_evaluated;
         while self.run.events < end {
+            self.run.visits.clear();
             if !self.deliver_all(rng)? {
+                if is_evaluated && self.next_timer().is_none() {
+                    if !core::mem::replace(&mut self.keeps_visits, true) {
+                        // Only a repetition of the run can show where its cycle begins.
+                        let script = self.run.cues[..cues].to_vec();
+                        self.follow(script.iter().map(Some), &mut Vec::new())?;
+                        return self.run_without_faults(is_late);
+                    }
+                    self.judge_circulation(cues, rng)?;
+                }
                 // Messages that circulate keep the timers from firing.
                 if is_evaluated || self.timer_due_by(self.until).is_some() {
                     break;

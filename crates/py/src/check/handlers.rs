@@ -577,7 +577,7 @@ impl System for ClassSystem {
     }
 
     fn survivor(&self, peer: usize, state: &Data) -> PyResult<Option<Data>> {
-        if self.replays.is_some() || self.class.saves_a_property(peer as u32) {
+        if self.replays.is_some() || self.saves_a_property[peer] {
             return Python::attach(|py| {
                 let object = self.object(py, peer, Some(state))?;
                 let names = self.class.survives(peer as u32).iter();

@@ -11,7 +11,7 @@ use pyo3::prelude::*;
 
 use super::confirm::Difference;
 use super::handlers::Call;
-use super::{ClassSystem, effects};
+use super::{ClassSystem, effects, replays};
 use crate::data::Data;
 use crate::error::{PeerglassError, is_interrupt};
 
@@ -23,6 +23,8 @@ const SHARED_TIMER: &str =
     "a timer holds a mutable object of the peer's state: give the timer a key or a copy";
 const OUTSIDE_STATE: &str = "a handler reads something that is not in `self`, and that may outlast \
                              a run: keep no state in globals or files";
+const MUTATED_PEER: &str = "an invariant changes the state of a peer that is not copied, which can \
+                            hide a violation: use `sorted(log)` instead of `log.sort()`, for example";
 
 /// Returns the module `peerglass._search.probes`.
 pub(super) fn module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
@@ -139,8 +141,51 @@ impl ClassSystem {
             || views.any(|(_, (view, before))| before.is_some() && digest(view.bind(py)) != *before)
     }
 
+    /// Calls `judge`, and notes a gap if it changes the plain attributes of replayed `peers`.
+    pub(super) fn watching_originals<T>(
+        &self,
+        peers: &[Bound<'_, PyAny>],
+        judge: impl FnOnce() -> T,
+    ) -> T {
+        let Some(left) = self.probes.get().checked_sub(1) else {
+            return judge();
+        };
+        self.probes.set(left);
+        let attributes = |peer: &Bound<'_, PyAny>| {
+            let state = peer.getattr("state");
+            let plain = state.and_then(|it| replays::plain_attributes(&it));
+            plain.unwrap_or(Data::None)
+        };
+        let before = Vec::from_iter(peers.iter().map(attributes));
+        let verdict = judge();
+        let mut pairs = before.iter().zip(peers);
+        if !pairs.all(|(old, peer)| is_kept(old, &attributes(peer))) {
+            self.note_undecided(MUTATED_PEER);
+        }
+        verdict
+    }
+
+    pub(super) fn note_undecided(&self, gap: &str) {
+        self.note(gap);
+        self.is_undecided.set(true);
+    }
+
     pub(super) fn note(&self, gap: &str) {
         self.gaps.borrow_mut().insert(gap.to_owned());
+    }
+}
+
+/// Returns whether `new` is `old`, but for the keys that reading adds to a cache or a `defaultdict`.
+fn is_kept(old: &Data, new: &Data) -> bool {
+    match (old, new) {
+        (Data::Map(old), Data::Map(new)) => {
+            let mut pairs = old.iter().zip(new);
+            old.len() <= new.len() && pairs.all(|(a, b)| a.0 == b.0 && is_kept(&a.1, &b.1))
+        }
+        (Data::List(old), Data::List(new)) | (Data::Message(_, old), Data::Message(_, new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(a, b)| is_kept(a, b))
+        }
+        _ => old == new,
     }
 }
 

@@ -40,6 +40,8 @@ pub(crate) struct Request {
     texts: (Vec<Option<String>>, Vec<String>),
     /// The time in nanoseconds after which the script violated an at-rest invariant.
     violated_from: u64,
+    /// Whether the script's last events are a livelock's cycle.
+    ends_in_cycle: bool,
     /// The scenario's duration in nanoseconds, and the maximum number of events in such a run.
     duration: (u64, usize),
     /// The time in nanoseconds and the peer of each ask.
@@ -153,6 +155,7 @@ impl Request {
                 recorded.cues = parse(script)?;
                 (recorded.inputs, recorded.sent) = self.texts.clone();
                 recorded.violated_from = Duration::from_nanos(self.violated_from);
+                recorded.ends_in_cycle = self.ends_in_cycle;
                 Method::Recheck(hunt, recorded)
             }
             (None, Some(seed)) => {
