@@ -42,7 +42,6 @@ SLOW = [
     "reference/checking.md",
     "reference/course.md",
     "reference/downloads.md",
-    "reference/filters.md",
     "reference/gateways.md",
     "reference/history.md",
     "reference/maelstrom.md",

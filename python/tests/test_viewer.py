@@ -1,4 +1,4 @@
-"""The player (docs/player.md), driven in headless Chromium. `Replay.at` is the oracle."""
+"""The player (docs/replay.md), driven in headless Chromium. `Replay.at` is the oracle."""
 
 from __future__ import annotations
 

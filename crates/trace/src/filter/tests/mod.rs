@@ -561,8 +561,7 @@ fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
 
 #[test]
 fn the_documented_filters_and_errors_are_correct() {
-    let page =
-        test_support::page("docs/filters.md") + &test_support::page("docs/reference/filters.md");
+    let page = test_support::page("docs/filters.md");
     let examples: Vec<&str> = blocks(&page, "filter")
         .into_iter()
         .flat_map(str::lines)
