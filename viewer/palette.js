@@ -12,7 +12,7 @@ export const [HIGHLIGHT, HIGHLIGHT_TINT] = ["#d55e00", "#fde5cf"];
 
 /** The states of a shortlisted peer, by the letters of the `progress` table. */
 export const SHORTLIST = new Map([
-  ["h", { word: "not asked yet", glyph: "·", colour: MUTED }],
+  ["h", { word: "unasked", glyph: "·", colour: MUTED }],
   ["w", { word: "asked", glyph: "?", colour: "#6f42c1" }],
   ["s", { word: "slow", glyph: "!", colour: "#a36f00" }],
   ["a", { word: "answered", glyph: "✓", colour: "#007a59" }],
