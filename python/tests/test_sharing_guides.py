@@ -1,9 +1,10 @@
-"""The pages on file sharing and transports print what they show."""
+"""The pages on file sharing, chat and transports print what they show."""
 
 import shutil
 import sys
 from pathlib import Path
 
+import chat_guide
 import pytest
 import two_computers
 from newcomer import BUILT, ROOT, follow_offline
@@ -52,6 +53,21 @@ def test_a_page_prints_what_it_shows(
     page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     follow_offline(two_computers, ROOT / "docs" / page, tmp_path, monkeypatch)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("page", ["chat.md", "reference/chat.md"])
+def test_a_chat_prints_what_its_page_shows(
+    page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    follow_offline(chat_guide, ROOT / "docs" / page, tmp_path, monkeypatch)
+
+
+def test_only_times_and_the_like_may_differ_in_a_chat() -> None:
+    with chat_guide.Terminal("echo 07:00 bob: yes; echo 07:01 bob: yes") as terminal:
+        terminal.expect("18:39 bob: yes\n")
+        with pytest.raises(AssertionError, match="instead of"):
+            terminal.expect("18:39 bob: no\n")
 
 
 @pytest.mark.bed
