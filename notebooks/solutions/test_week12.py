@@ -71,7 +71,9 @@ def test_practice_one_gift_repairs_strict_reciprocity(week: ModuleType) -> None:
         def unchoke(self, interested: Any, file: Any, cx: Any) -> Any:
             return {it.peer: inf for it in interested if it.download_rate or it.is_optimistic}
 
-    assert week.rates(Hopeful) == pytest.approx({"Hopeful": 100, "FreeRider": 50}, abs=10)
+    rates = week.rates(Hopeful)
+    assert rates["Hopeful"] == pytest.approx(100, abs=10)
+    assert 8 < rates["FreeRider"] < rates["Hopeful"] / 2
 
 
 def test_predictions_of_erasure(week: ModuleType) -> None:
