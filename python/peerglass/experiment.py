@@ -270,7 +270,7 @@ class Comparison:
             for name, mean in zip(found["variants"], cell["means"], strict=True)
             if mean["mean"] is not None
         ]
-        return Chart(_spec(measure, values))
+        return Chart(_spec(found["title"], f"{measure} (mean and confidence interval)", values))
 
     def save(self, folder: str | Path) -> Path:
         """Writes all runs to `runs.csv` and the report to `comparison.txt` in `folder`."""
@@ -339,16 +339,16 @@ def _plain(value: Any) -> Any:
     return value if is_json else str(value)
 
 
-def _spec(measure: str, values: list[dict[str, Any]]) -> dict[str, Any]:
+def _spec(title: str, axis: str, values: list[dict[str, Any]]) -> dict[str, Any]:
     """Returns a Vega-Lite chart with a row per variant: the mean and its confidence interval."""
-    x = {"field": "low", "type": "quantitative", "title": measure, "scale": {"zero": False}}
+    x = {"field": "low", "type": "quantitative", "title": axis, "scale": {"zero": False}}
     settings = len({value["setting"] for value in values})
     colour = {"color": {"field": "setting", "type": "nominal", "title": None}}
     y = {"field": "variant", "type": "nominal", "title": None, "sort": None}
     shared: dict[str, Any] = {"y": y, "yOffset": {"field": "setting"}}
     return {
         "$schema": "https://vega.github.io/schema/vega-lite/v5.json",
-        "title": measure,
+        "title": title,
         "data": {"values": values},
         "encoding": {**shared, **(colour if settings > 1 else {})},
         "layer": [

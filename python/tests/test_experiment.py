@@ -37,6 +37,9 @@ def seconds(run: pg.Run) -> float:
 def test_a_difference_is_told_in_words_and_in_tables(lookups: pg.Experiment) -> None:
     found = lookups.run()
     assert "lossy against calm" in str(found) and "times as much" in str(found)
+    chart = found.chart("seconds")._repr_mimebundle_()["application/vnd.vegalite.v5+json"]
+    assert chart["title"] == "thirty peers"
+    assert chart["layer"][0]["encoding"]["x"]["title"] == "seconds (mean and confidence interval)"
     differences = found.differences.to_pandas().set_index("measure")
     assert differences.loc["seconds", "differs"] and differences.loc["seconds", "low"] > 1
     means = found.means.to_pandas()
