@@ -2,6 +2,8 @@
 
 from itertools import product
 
+import re
+
 import peerglass as pg
 import pytest
 from peerglass import course, history
@@ -56,3 +58,12 @@ def test_chords_ring_is_not_said_to_be_ordered_in_every_state() -> None:
     text = str(course.load("dht").run_bug("no-successor-list"))
     assert "`ordered_ring` is violated: it must hold eventually" in text
     assert "every state" not in text
+
+
+def test_a_report_shows_a_violation_without_nanoseconds_or_a_tautology() -> None:
+    def early(world: pg.World) -> None:
+        assert world.now < 0.2, "too late"
+
+    report = course.load("mutex").run(invariants=[early])
+    assert "`early` holds" in report.violation and "`early` holds" not in str(report)
+    assert re.search(r" \d\.\d{3} s of virtual time.*\n  found +too late", str(report))

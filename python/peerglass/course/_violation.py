@@ -1,10 +1,20 @@
-"""When a violation has happened, which for a deadlock is long before it is judged."""
+"""How the course presents a violation. A deadlock has happened long before it is judged."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Mapping
 
 from peerglass.replay import Replay
+
+
+def shortened(violation: str) -> str:
+    """Drops the nanoseconds, and a line that only repeats the invariant's name.
+
+    `InvariantViolated` and `Report.violation` keep both, because released programs match on them.
+    """
+    violation = re.sub(r"(?m)^  expected +`.+` holds\n", "", violation)
+    return re.sub(r"\d+\.\d{9}(?= s of virtual time)", lambda it: f"{float(it[0]):.3f}", violation)
 
 
 def captioned(
