@@ -30,7 +30,7 @@ UNTESTED = "Tor is up"
 class Terminal(ExitStack):
     def __init__(self, command: str) -> None:
         super().__init__()
-        self.log = self.enter_context(NamedTemporaryFile())  # noqa: SIM115
+        self.log = self.enter_context(NamedTemporaryFile())
         self.process = subprocess.Popen(
             f"exec {in_terminal(command)}", shell=True, stdin=subprocess.PIPE, stdout=self.log
         )

@@ -1,8 +1,7 @@
 """What the course calls available or eventual meets the definition that it teaches."""
 
-from itertools import product
-
 import re
+from itertools import product
 
 import peerglass as pg
 import pytest
