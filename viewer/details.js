@@ -1,7 +1,7 @@
 // The panel of what was clicked: a message's fields and causes, or a peer's links and timers.
 
 import { Panel, button, element } from "./dom.js";
-import { rate } from "./format.js";
+import { rate, spoken } from "./format.js";
 import { peerLinks } from "./state.js";
 import { endOf, groupBy, startOf } from "./table.js";
 import { linksOf } from "./traffic.js";
@@ -136,5 +136,5 @@ function causeAt(model, record) {
     return { cursor: endOf(timer), text, cause: timer.record < record ? timer.record : null };
   }
   const [note] = model.notes.where("record", record).rows;
-  return note && { cursor: startOf(note), text: note.text, cause: note.cause };
+  return note && { cursor: startOf(note), text: spoken(note.text), cause: note.cause };
 }

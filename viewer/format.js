@@ -56,6 +56,11 @@ export function ticks(low, high, count, finest) {
   return Array.from({ length: Math.floor(high / step) - first + 1 }, (_, i) => (first + i) * step);
 }
 
+/** Shows the identifier of a request, which is `ask 3` in records, as "request 3". */
+export function spoken(text) {
+  return text.replace(/\bask (?=\d)/g, "request ");
+}
+
 const STRING_LITERAL = /'(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"/g;
 const VALUE_TOKEN = new RegExp(`${STRING_LITERAL.source}|\\w+|\\{\\}|\\[\\]`, "g");
 const PLAIN_WORDS = new Map([

@@ -1,6 +1,7 @@
 // The lists beside the picture: the latest decisions, and the messages in flight.
 
 import { Panel, button, element } from "./dom.js";
+import { spoken } from "./format.js";
 import { startOf } from "./table.js";
 
 const LATEST_NOTES = 5;
@@ -25,9 +26,9 @@ export class NotesPanel extends Panel {
         const time = element("span.time", view.model.clock.moment(note.start));
         const text = element(
           view.model.isFailure(note) ? "span.alarm" : "span",
-          note.text.split("\n")[0],
+          spoken(note.text).split("\n")[0],
         );
-        text.title = note.text;
+        text.title = spoken(note.text);
         return button("button.line", () => view.visit(startOf(note)), time, text);
       });
       return [
@@ -60,7 +61,7 @@ export class AlertsPanel extends Panel {
     const more =
       all.length > faults.length ? ` (and ${all.length - faults.length} more faults)` : "";
     this.update([more, ...broken, ...faults], () => [
-      broken.map((note) => element("p.violation", `✕ ${note.text}`)),
+      broken.map((note) => element("p.violation", `✕ ${spoken(note.text)}`)),
       faults.map((fault) =>
         element("p.alarm", `Since ${model.clock.moment(fault.start)}: ${fault.text}${more}`),
       ),

@@ -2,6 +2,7 @@
 
 import { Watch, element, labelled, setText } from "./dom.js";
 import { compileFilter } from "./filter.js";
+import { spoken } from "./format.js";
 import { FilterError, messageRecords } from "./records.js";
 import { stopAfter, stopBefore } from "./stops.js";
 import { byStart, hasStarted, prefixLength, startOf } from "./table.js";
@@ -20,10 +21,10 @@ export function matchesOf(model, query) {
   }
   return [...model.notes.rows, ...model.captions.rows]
     .filter(
-      (row) => row.start >= model.header.start && row.text.toLowerCase().includes(words),
+      (row) => row.start >= model.header.start && spoken(row.text).toLowerCase().includes(words),
     )
     .sort(byStart)
-    .map((row) => ({ ...startOf(row), text: row.text }));
+    .map((row) => ({ ...startOf(row), text: spoken(row.text) }));
 }
 
 export class Search {

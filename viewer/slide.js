@@ -5,6 +5,7 @@
 // where it is on the screen.
 
 import { element } from "./dom.js";
+import { spoken } from "./format.js";
 import { drawSample, legendKeys } from "./legend.js";
 import { ALARM, PAPER } from "./palette.js";
 import { LINE, Surface, TEXT } from "./surface.js";
@@ -65,7 +66,7 @@ function slideHeadings(sheet, { model, captions, cursor }, wrap) {
   const [caption] = captions.at(cursor);
   const [violation] = model.notes.where("kind", "violation").latest(cursor, 1);
   if (caption?.text) add(caption.text, { size: 1.25 * TEXT });
-  if (violation) add(`✕ ${violation.text}`, { colour: ALARM, bold: true });
+  if (violation) add(`✕ ${spoken(violation.text)}`, { colour: ALARM, bold: true });
   return { headings, top };
 }
 

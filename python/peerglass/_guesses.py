@@ -93,7 +93,7 @@ def for_key(key: str, value: object, protocol: object) -> str | None:
         case "protocol", "bittorrent":
             return 'pass content=[{…, "swarm": True}] without `protocol`, or protocol="choking"'
         case "fault.at", "0 s":
-            return "pass a later at=…"
+            return "a fault begins at 0 s unless you pass a later at=…"
         case _:
             return _KEYS.get(key)
 

@@ -154,7 +154,7 @@ fn command(row: &Row) -> String {
     match ["ask", "command", "call"].map(|name| row.field(name)) {
         [Some(_), _, Some(call)] => format!("{peer} gets the request {}", short(call)),
         [Some(ask), Some(command), _] => {
-            format!("{peer} gets request {}: {}", short(ask), short(command))
+            format!("{peer} gets ask {}: {}", short(ask), short(command))
         }
         _ => format!("{peer} is asked to {}", call(row, &["ask"])),
     }
@@ -164,11 +164,7 @@ fn event(row: &Row) -> String {
     let peer = row.peer;
     match (row.name.as_deref(), row.field("ask"), row.field("result")) {
         (Some("done"), Some(ask), Some(result)) => {
-            format!(
-                "{peer} answers request {} with {}",
-                short(ask),
-                short(result)
-            )
+            format!("{peer} answers ask {} with {}", short(ask), short(result))
         }
         _ => format!("{peer} reports {}", call(row, &[])),
     }

@@ -46,8 +46,8 @@ pub(crate) fn run(args: &SimArgs, output: Output) -> Result<ExitCode, Failure> {
         refuse_python_case(&args.scenario, source_text(&scenario))?;
         if is_earlier_case(source_text(&scenario)) {
             output.warn(format_args!(
-                "the counterexample {} no longer fits: an earlier version saved it, and seeded runs \
-                 have changed since. Search again with `{}`",
+                "this pass proves nothing if the counterexample {} no longer fits: an earlier \
+                 version saved it, and seeded runs have changed since. Search again with `{}`",
                 name(&args.scenario),
                 Hint::new("hunt").arg(&args.scenario)
             ));

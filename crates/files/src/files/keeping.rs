@@ -147,7 +147,7 @@ impl Files {
         let keep = keep.arg(&request.source).flag("-o", outer);
         Some(format!(
             "this copy goes inside the earlier download {}: if both are the same folder, run \
-             `{unshare}`, delete the inner copy, and run `{keep}`",
+             `{unshare}`, move the inner copy away, and run `{keep}`",
             name(outer)
         ))
     }

@@ -315,8 +315,8 @@ fn warn_of_unused_exceptions(
         if !has_entry(path, excluder(path, &merge(earlier, given))?, is_back)? {
             reporter.warn(format_args!(
                 "the pattern {exception:?} has no effect on {}: it must match what an earlier \
-                 pattern excludes, and not be inside an excluded folder (exclude 'FOLDER/*' \
-                 instead of the folder)",
+                 pattern of this share excludes, and not be inside an excluded folder (exclude \
+                 'FOLDER/*' instead of the folder)",
                 name(path)
             ));
         }

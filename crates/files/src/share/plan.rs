@@ -322,7 +322,8 @@ impl Plan {
         let path = one_line(&share.path);
         if has_excluded && share.bytes == 0 {
             reporter.warn(format_args!(
-                "the patterns leave no data to share in {path}: --exclude '!*' drops them"
+                "the patterns leave no data to share in {path}: --exclude '!*' shares all that they \
+                 exclude"
             ));
         }
         match std::mem::take(&mut share.differs_from_published) {
@@ -330,7 +331,7 @@ impl Plan {
                 "your followers stay on the published version of {path}: add --publish to give \
                  them this one"
             )),
-            true if share.bytes == 0 && !has_excluded => reporter.warn(format_args!(
+            true if share.bytes == 0 => reporter.warn(format_args!(
                 "{path} is now empty: if its disk is not mounted, mount it and publish again"
             )),
             _ => {}

@@ -319,8 +319,6 @@ fn suggestion(word: &str) -> Option<String> {
     }
     match word {
         "t_ns" => Some("time".to_owned()),
-        "protocol" => Some("proto == kad".to_owned()),
-        "fate" => Some("kind == dropped".to_owned()),
         "search" => Some("any ~".to_owned()),
         _ if word.starts_with("field.") => Some(excerpt(&word.replacen("field.", "fields.", 1))),
         _ => nearest(word, Column::ALL.map(Column::name)).map(str::to_owned),

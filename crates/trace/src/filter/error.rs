@@ -69,7 +69,7 @@ pub enum Problem {
         found: String,
     },
     /// A word that names no column.
-    #[error("there is no column `{name}`{} Columns: {}, and fields.NAME for the contents", did_you_mean(.instead.as_deref()), columns())]
+    #[error("there is no column `{name}`{} Columns: {}, and fields.NAME for the contents", column_hint(.name, .instead.as_deref()), columns())]
     Column {
         /// The word.
         name: String,
@@ -209,6 +209,14 @@ fn printable(char: char) -> char {
 
 fn columns() -> String {
     Column::ALL.map(Column::name).join(", ")
+}
+
+fn column_hint(name: &str, instead: Option<&str>) -> String {
+    match name {
+        "protocol" => ": write `proto`, as in `proto == kad`.".to_owned(),
+        "fate" => ": lost messages are `kind == dropped`.".to_owned(),
+        _ => did_you_mean(instead),
+    }
 }
 
 fn did_you_mean(instead: Option<&str>) -> String {

@@ -165,7 +165,7 @@ fn bars<'a>(scene: &Scene<'a>) -> Vec<Bar<'a>> {
             };
             bar.is_impossible = row.impossible && bar.end != OPEN;
             if bar.is_impossible {
-                bar.label = format!("✕ {}: {}", row.name, bar.label);
+                bar.label = format!("✕ {}: {}", super::requests(&row.name), bar.label);
             }
             bars.push(bar);
         }

@@ -187,6 +187,21 @@ fn range(values: impl Iterator<Item = f64>) -> (f64, f64) {
     })
 }
 
+/// Rewrites the names that records give to requests: "ask 3" becomes "request 3".
+fn requests(text: &str) -> String {
+    let mut shown = String::new();
+    let mut done = 0;
+    for (at, word) in text.match_indices("ask ") {
+        let end = at + word.len();
+        if !text[..at].ends_with(char::is_alphanumeric) && text[end..].starts_with(char::is_numeric)
+        {
+            shown.extend([&text[done..at], "request "]);
+            done = end;
+        }
+    }
+    shown + &text[done..]
+}
+
 impl Row<Fault> {
     /// Returns the sides of a partition. Other link faults have sides too, but those are not
     /// shaded.

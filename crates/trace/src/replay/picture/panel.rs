@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cells;
 use super::frame::{self, TOP};
 use super::scene::{PeerView, Scene};
 use super::svg::{Font, Svg};
+use super::{cells, requests};
 use crate::colours::{BAD, INK, MUTED};
 use crate::replay::drawings::Picture;
 use crate::replay::tables::{Fate, Note, NoteKind, Row, StateValue};
@@ -49,7 +49,7 @@ impl Panel<'_> {
             TEXT.colour(MUTED).within(indent),
         );
         let font = font.within(WIDTH - indent);
-        for line in font.wrap(text, 3) {
+        for line in font.wrap(&requests(text), 3) {
             self.y += 17.0;
             self.svg.text((LEFT + indent, self.y), &line, font);
         }

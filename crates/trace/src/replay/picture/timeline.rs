@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Palette;
+use super::{Palette, requests};
 use crate::colours::{BAD, INK, MUTED};
 use crate::replay::drawings::Shape;
 use crate::replay::model::{Replay, Source, begun};
@@ -167,7 +167,7 @@ impl<'a> Timeline<'a> {
             peer,
             handler: record,
             mark,
-            text: text.to_owned(),
+            text: requests(text),
             colour,
         };
         Some(self.rows.entry(record).or_insert_with(entry))

@@ -21,7 +21,7 @@ use super::labels::{LegendEntry, keys};
 use super::scene::Scene;
 use super::svg::{Font, Pen, Point, Svg, between, towards};
 use super::timeline::{Entry, Mark, Timeline, is_lost_at_once, recent};
-use super::{Palette, distinct, frame};
+use super::{Palette, distinct, frame, requests};
 use crate::colours::{self, BAD, BYZANTINE, DATA, FAINT, INK, MUTED};
 use crate::replay::model::{Replay, Source};
 use crate::replay::tables::{Fate, Message, NoteKind, Row, StateValue};
@@ -450,7 +450,7 @@ impl<'a> Diagram<'a> {
             .take(3)
         {
             write(
-                &format!("Violation: {}", note.text),
+                &format!("Violation: {}", requests(&note.text)),
                 Font::new(13.0).bold().colour(BAD),
             );
         }
