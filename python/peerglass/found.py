@@ -12,8 +12,7 @@ from peerglass import pictures
 from peerglass._native import PeerglassError
 from peerglass._search import Request, counterexample
 from peerglass._search.case import Case
-from peerglass._search.notes import add_note
-from peerglass._search.result import Finding, Result, Verdict
+from peerglass._search.result import Finding, Result, Verdict, add_note
 from peerglass._search.story import in_lines as in_lines
 from peerglass._search.story import links
 from peerglass.replay import Replay

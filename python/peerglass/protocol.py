@@ -245,8 +245,6 @@ class World(_Peers):
     # Both are for the engine, which sets the first and reads the second.
     _timed: tuple[float, tuple[Emission, ...]] | None = None
     _has_lacked_times = False
-    # The engine clears that flag after each invariant. This one stays, for the search's verdict.
-    _has_skipped_invariant = False
     # The same for the history, which the model checker tracks only if an invariant needs it.
     _asks: Outcome | None = None
     _has_lacked_asks = False
@@ -277,7 +275,7 @@ class World(_Peers):
 
     def _times(self) -> tuple[float, tuple[Emission, ...]]:
         if self._timed is None:
-            self._has_lacked_times = self._has_skipped_invariant = True
+            self._has_lacked_times = True
             raise PeerglassError("`now` and `timeline` exist only in simulations")
         return self._timed
 

@@ -104,8 +104,7 @@ def _result(scenario: Resolved, request: Request, answer: dict[str, Any], judge:
 def recheck(case: Resolved, request: Request, is_unchanged: bool) -> Result:
     """Runs an `[[order]]`. If the protocol's table `is_unchanged`, it must go as described."""
     judge, text = _Judge(case.invariants), case.to_toml()
-    with resetting(case.invariants) as reset:
-        reset()
+    with resetting(case.invariants):
         answer = _native.follow_order(text, case.file, judge.if_needed)
     answer.update(("says", says) for says in judge.findings)
     result = _result(case, request, answer | {"case": text}, judge)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import sys
 import tomllib
 from collections.abc import Mapping
@@ -65,8 +66,9 @@ def recheck(scenario: Resolved, given: Found | str | Path, own: tuple[str, ...])
             f"use the scenario in which it was found, or `but(peers={example.peers})`"
         )
     else:
-        request = Request("recheck", script=example.script, texts=(example.inputs, example.sent))
-        request.replays, request.violated_from = example.replays or None, example.violated_from
+        request = Request("recheck", script=json.dumps(example.events))
+        request.texts = [it.get("input") for it in example.events], example.sent
+        request.replays, request.violated_from = example.replays or None, example.violated_from_ns
         request.ends_in_cycle = example.ends_in_cycle
         scenario = scenario if example.seed is None else scenario.but(seed=example.seed)
         result = run(scenario, request, example.model, False)

@@ -11,6 +11,7 @@ search can go back to the values from before.
 from __future__ import annotations
 
 import functools
+import gc
 import inspect
 import sys
 from abc import ABCMeta
@@ -96,10 +97,11 @@ def _initial(place: Place, contents: Contents) -> Contents:
 
 @contextmanager
 def resetting(invariants: Iterable[Any]) -> Iterator[Callable[[], None]]:
-    """Yields a function that clears the invariants' memory. The block's runs leave no trace."""
+    """Clears the invariants' memory for a block, and yields a function that clears it again."""
     watch, simulated = Watch(invariants), list(_SIMULATED)
     watch.memories = watch.watched
     try:
+        watch.reset()
         yield watch.reset
     finally:
         watch.end_search()
@@ -163,14 +165,13 @@ class Watch:
     def __init__(self, invariants: Iterable[Any]) -> None:
         self.watched = [_Variables(it) for it in invariants if it is not None]
         self.memories: list[_Variables] = []
-        self._has_skipped = self._is_isolated = False
+        self._is_isolated = False
 
     def observing(self, invariants: Sequence[Any]) -> list[Any]:
         """Returns `invariants`, and a further one that keeps the worlds in which they hold."""
         self.watched += (own := [*map(_Variables, invariants)])
 
         def observer(world: World) -> None:
-            self._has_skipped |= world._has_skipped_invariant
             for variables in () if self._is_isolated else own:
                 variables.observe(world)
 
@@ -196,7 +197,6 @@ class Watch:
         return bool(new)
 
     def add_gaps(self, result: Result) -> None:
-        result.is_undecided |= self._has_skipped
         if result.request.method == "check":
             result.add_gaps((_MEMORY.format(it.name) for it in self.memories), undecided=True)
 
@@ -245,28 +245,19 @@ def _places(invariant: Any, most: int) -> Iterator[Place]:
     values: list[Any] = [invariant]
     for function in _functions(invariant):
         code, cells = function.__code__, function.__closure__ or ()
-        variables = [_item(function.__globals__, name) for name in probes.names(code)]
-        variables += (_attribute(cell, "cell_contents") for cell in cells)
-        yield from variables
-        values += (value for place in variables for value in _values(place))
+        values += (_item(function.__globals__, name) for name in probes.names(code))
+        values += (_attribute(cell, "cell_contents") for cell in cells)
         values += function.__defaults__, function.__kwdefaults__
     seen = set[int]()
     for value in values:
-        if len(seen) == most:
-            return
-        if id(value) not in seen and type(value) not in _ATOMS:
+        if type(value) is Place:
+            yield value
+            # What it will hold after a reset counts too.
+            values += _initial(value, held := value.read()) + held if len(seen) < most else []
+        elif len(seen) < most and id(value) not in seen and type(value) not in _ATOMS:
             seen.add(id(value))
-            contents = _contents(value)
-            for place in [contents] if contents else _slots(value):
-                yield place
-                values += _values(place)
-            values += [] if contents else _parts(value)
-
-
-def _values(place: Place) -> Contents:
-    """Returns what a place holds, and what it will hold after a reset."""
-    initial = _initial(place, contents := place.read())
-    return contents if initial is contents else initial + contents
+            place = _contents(value)
+            values += [place] if place else [*_slots(value), *_parts(value)]
 
 
 def _item(table: dict[str, Any], name: str) -> Place:
@@ -333,12 +324,8 @@ def _contents(value: Any) -> Place | None:
 
 def _parts(value: Any) -> list[Any]:
     """Returns the values inside one that is no place itself."""
-    if isinstance(value, tuple):
-        return [*value]
-    if isinstance(value, functools.partial):
-        return [value.func, value.args, value.keywords]
-    if isinstance(value, MethodType):
-        return [value.__self__]
+    if isinstance(value, tuple | functools.partial | MethodType):
+        return gc.get_referents(value)
     owner = value if isinstance(value, FunctionType) else type(value)
     is_plain = type(type(value)) in _PLAIN_METACLASSES and not isinstance(value, type | ModuleType)
     if isinstance(value, SimpleNamespace) or (is_plain and _is_users(owner)):

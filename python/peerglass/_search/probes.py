@@ -25,7 +25,7 @@ from peerglass._native import Context
 from peerglass._scenario.unreached import codes_of
 from peerglass._search.reach import may_read
 from peerglass._search.result import Result
-from peerglass._search.system_inputs import watching
+from peerglass._search.system_inputs import Owner, watching
 from peerglass.protocol import Protocol
 
 # CPython's flag `Py_TPFLAGS_IMMUTABLETYPE`, which marks built-in classes.
@@ -132,16 +132,14 @@ def _own_classes(protocols: Classes) -> list[type]:
     return [of for protocol in protocols for of in protocol.__mro__ if of not in Protocol.__mro__]
 
 
-def used_by(classes: Sequence[type | FunctionType]) -> list[type | FunctionType]:
-    """Returns `classes`, and the functions and classes of their modules that they use."""
-    modules = {of.__module__ for of in classes}
-    owners: list[type | FunctionType] = [*classes]
+def used_by(classes: Sequence[Owner]) -> dict[Owner, dict[str, Any]]:
+    """Returns the variables of `classes`, and of the code in their modules that they use."""
+    modules, owners, found = {of.__module__ for of in classes}, [*classes], {}
     for owner in owners:
-        for value in _variables(owner).values():
-            is_code = isinstance(value, type | FunctionType)
-            if is_code and value.__module__ in modules and value not in owners:
+        for value in found.setdefault(owner, _variables(owner)).values():
+            if isinstance(value, Owner) and value.__module__ in modules and value not in owners:
                 owners.append(value)
-    return owners
+    return found
 
 
 def _hidden_state(value: Any) -> object:
@@ -158,10 +156,10 @@ def may_reach_numpy(protocols: Classes) -> bool:
     """
     owners, packages = used_by(_own_classes(protocols)), set[str]()
     read = set(map(id, owners))
-    for owner in owners:
+    for owner, variables in owners.items():
         if isinstance(owner, FunctionType):
             packages.update(names(owner.__code__, ("IMPORT_NAME",)))
-        packages.update(_module_of(it) for it in _variables(owner).values() if id(it) not in read)
+        packages.update(_module_of(it) for it in variables.values() if id(it) not in read)
     foreign = {it.partition(".")[0] for it in packages} - {"peerglass", *sys.stdlib_module_names}
     return "numpy" in foreign or (bool(foreign) and "numpy" in sys.modules)
 
@@ -211,7 +209,7 @@ def outside_inputs(
 
 def _all_variables(protocols: Classes) -> dict[str, Any]:
     owners = used_by(_own_classes(protocols))
-    return {name: value for owner in owners for name, value in _variables(owner).items()}
+    return {name: value for variables in owners.values() for name, value in variables.items()}
 
 
 def _is_time_or_cx(value: Any) -> bool:
@@ -231,8 +229,7 @@ def system_inputs(protocols: Classes) -> Iterator[set[str]]:
             request = vars(remote[0])["__peerglass_channel__"].request
             request("watch", remote)
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
-        owners = {owner: _variables(owner) for owner in used_by(_own_classes(protocols))}
-        stack.enter_context(watching(owners, gaps))
+        stack.enter_context(watching(used_by(_own_classes(protocols)), gaps))
         yield gaps
 
 

@@ -126,5 +126,10 @@ def summary(error: BaseException) -> str:
     return f"{type(error).__name__}: {error}"
 
 
+def add_note(error: BaseException, note: str) -> None:
+    """Does what `error.add_note` does, even if `error` is a frozen dataclass."""
+    vars(error).setdefault("__notes__", []).append(note)
+
+
 def _members(of: Any, answer: Mapping[str, Any]) -> dict[str, Any]:
     return {it.name: answer[it.name] for it in fields(of) if it.name in answer}

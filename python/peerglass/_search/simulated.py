@@ -101,8 +101,7 @@ def fault_lines(faults: Sequence[Table]) -> list[str]:
 
 def recorded(case: Resolved) -> Run:
     """Returns the records of a case, up to its violation."""
-    with resetting(case.all_invariants) as reset:
-        reset()
+    with resetting(case.all_invariants):
         try:
             return case.but(_implied_keys(case)).source.simulate(progress=False)
         except InvariantViolated as broken:

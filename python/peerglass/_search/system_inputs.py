@@ -51,6 +51,7 @@ _SOURCES.append((_UNSEEDED, "random.Random()", _RNG))
 _OTHER_THREAD = {"Thread.start", "ThreadPoolExecutor.submit", "Queue.put"}
 """The functions that pass work to another thread, which is not traced."""
 _READS_LOCALS = {"locals", "vars", "eval", "exec"}
+_PREFIXES = ("EXTENDED_ARG", "PRECALL", "PUSH_NULL")
 
 Owner = type | FunctionType
 Sites = dict[int, set[str]]
@@ -174,7 +175,7 @@ def _sites(
 
     Giving one a local name, also by an import or a default argument, does not read it yet.
     """
-    instructions = _instructions(code)
+    instructions = [it for it in dis.get_instructions(code) if it.opname not in _PREFIXES]
     aliases = _defaults(owner) if code is owner.__code__ else []
     for index, value in enumerate(_loaded(code, instructions, variables)):
         if gap := _gap(owner, value):
@@ -192,11 +193,6 @@ def _sites(
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
             yield from _sites(owner, constant, dict(variables))
-
-
-def _instructions(code: CodeType) -> list[dis.Instruction]:
-    ignored = ("EXTENDED_ARG", "PRECALL", "PUSH_NULL")
-    return [it for it in dis.get_instructions(code) if it.opname not in ignored]
 
 
 def _offsets(instruction: dis.Instruction) -> range:

@@ -17,7 +17,7 @@ from collections.abc import Container
 from typing import Any, NamedTuple
 
 from peerglass._native import PeerglassError
-from peerglass._search.notes import add_note
+from peerglass._search.result import add_note
 from peerglass._world.frames import Signature, is_deliberate, leaves, signature
 from peerglass._world.process import Process
 from peerglass._world.unwinding import pending_exceptions

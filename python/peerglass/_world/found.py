@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from peerglass import _search
 from peerglass._drawing import saving
 from peerglass._native import PeerglassError
-from peerglass._search import counterexample as _counterexample
+from peerglass._search.counterexample import parsed, reading
 from peerglass._search.result import Finding, Result, Verdict
 from peerglass._world.failures import is_of_stopped_peer
 from peerglass._world.faults import Fault, Injector, Point
@@ -153,7 +153,8 @@ def plan_of(counterexample: WorldFound | str | Path) -> Plan:
     """Returns the plan of a result, or of a file that `WorldFound.save` has written."""
     if isinstance(counterexample, WorldFound):
         return counterexample._require_failure().plan
-    return _counterexample.load(counterexample, FORMAT, VERSION, _parse, writer="save")
+    with reading(counterexample, "`save`") as text:
+        return _parse(parsed(text, FORMAT, VERSION))
 
 
 def _parse(saved: dict[str, Any]) -> Plan:

@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 
 from peerglass import _native
 from peerglass._native import PeerglassError
-from peerglass._search.notes import add_note
+from peerglass._search.result import add_note
 from peerglass._world.failures import is_unretrieved
 from peerglass._world.inputs import Inputs, outside
 from peerglass._world.loop import _Loop
