@@ -176,7 +176,10 @@ def _module_of(value: Any) -> str:
 
 
 def outside_inputs(
-    snapshot: Mapping[str, str], protocols: Classes, result: Result, invariants: Sequence[Any]
+    snapshot: Mapping[str, str],
+    protocols: Classes,
+    result: Result | None = None,
+    invariants: Sequence[Any] = (),
 ) -> list[str]:
     """Returns a gap for each variable that differs from an earlier `shared_state`.
 
@@ -189,7 +192,9 @@ def outside_inputs(
     now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
     for name, value in now.items() - snapshot.items():
         # A cache may grow, unless handlers keep their state in it.
-        if (result.difference and result.probed) or not isinstance(variables[name], _CACHE):
+        if (result and result.difference and result.probed) or not isinstance(
+            variables[name], _CACHE
+        ):
             left[name] = value
 
     def is_harmless(name: str) -> bool:
@@ -197,7 +202,7 @@ def outside_inputs(
         pairs = itertools.pairwise(word for it in functions for word in names(it.__code__, ("",)))
         is_log = {then for used, then in pairs if used == own} == {"append"}
         is_log = is_log and type(value) in (list, deque) and not may_read(invariants, own, value)
-        return is_log or (result.replays and _is_time_or_cx(value))
+        return is_log or (result is not None and result.replays and _is_time_or_cx(value))
 
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
