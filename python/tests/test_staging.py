@@ -338,3 +338,17 @@ def test_a_document_without_staging_has_its_peers_in_their_order(page: Page) -> 
     x, y = (sum(at[f"p{peer}"][axis] for peer in range(5)) / 5 for axis in (0, 1))
     turns = {name: (math.atan2(px - x, y - py) + 0.1) % math.tau for name, (px, py) in at.items()}
     assert turns["p1"] < turns["p2"] < turns["p3"] < turns["p0"]
+
+
+def test_the_caption_of_a_frame_names_the_lookup_that_it_draws() -> None:
+    lookups = [{"count": 4, "at": 20, "within": 4}]
+    lab = pg.Scenario(peers=32, duration=30, kademlia={"k": 4}, lookup=lookups)
+    replay = lab.simulate().replay(19, 30)
+    captioned = 0
+    for operation in replay.operations:
+        svg = replay.at(operation["start"] + 0.01).svg
+        assert f">p{operation['peer']} asks<" in svg
+        if told := re.search(r">(?:The lookup of )?p(\d+) (?:looks for|has ended)", svg):
+            assert int(told[1]) == operation["peer"]
+            captioned += 1
+    assert captioned > 1

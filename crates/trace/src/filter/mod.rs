@@ -39,7 +39,7 @@
 //! value      = word | text           (what is allowed depends on the place)
 //! ```
 //!
-//! `docs/reference/filters.md` is the user's reference; [`Expr`] is the syntax tree. A *place* is
+//! `docs/filters.md` is the user's reference; [`Expr`] is the syntax tree. A *place* is
 //! the left side of a condition: a column, or a field of the contents.
 //!
 //! # Design decisions

@@ -2,7 +2,7 @@
 //!
 //! The player is written as ES modules, so that a linter can check each file alone. The page makes
 //! no HTTP requests and cannot import them, so the modules are joined into one block without their
-//! `import` lines and `export` keywords. `docs/player.md` describes the player.
+//! `import` lines and `export` keywords. `docs/replay.md` describes the player.
 
 use std::io::{self, Write};
 

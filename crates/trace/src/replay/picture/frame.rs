@@ -81,10 +81,14 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     let sentence = sentence
         .rfind(|it| it.operation.is_none() || is_single_operation)
         .map(|it| &it.text);
+    let retold = sentence
+        .filter(|_| scene.lookup.is_some())
+        .and_then(|it| replay.retold(it, scene.frame.cursor));
     let caption = scene.frame.captions.last().map(|it| &it.text);
     let role_counts = scene.frame.role_counts();
     caption
         .or(role_counts.as_ref())
+        .or(retold.as_ref())
         .or(sentence)
         .map_or(TOP, |caption| {
             let font = Font::new(17.0).within(WIDTH - 80.0);

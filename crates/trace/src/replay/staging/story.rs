@@ -86,6 +86,20 @@ impl Replay {
         table(rows)
     }
 
+    /// The story of a run follows one lookup, whereas a frame draws whichever is running. If
+    /// `caption` tells of another lookup than the frame at `cursor`, returns it for the drawn one.
+    pub(crate) fn retold(&self, caption: &str, cursor: Cursor) -> Option<String> {
+        let told = self.featured_lookups().into_iter().next()?;
+        let drawn = self.lookup_at(cursor)?;
+        if std::ptr::eq(told.operation, drawn.operation) {
+            return None;
+        }
+        let sentences = [Some(beginning(&told)), ending(&told)];
+        let mut sentences = sentences.into_iter().flatten().map(|(_, text)| text);
+        let old = sentences.find(|it| caption.contains(it.as_str()))?;
+        Some(caption.replace(old.as_str(), &beginning(&drawn).1))
+    }
+
     /// Joins the texts of one instant into one caption, which is shown until the next.
     fn sentences(
         &self,
