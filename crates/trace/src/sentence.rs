@@ -262,7 +262,7 @@ fn shortlist(step: &Row) -> Option<String> {
     }
     let entry = |(peer, state)| {
         let word = match state {
-            'h' => "not asked yet",
+            'h' => "unasked",
             'w' => "asked",
             's' => "slow",
             'a' => "answered",
