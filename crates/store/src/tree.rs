@@ -234,7 +234,7 @@ impl Walk {
 
     /// Reuses the nodes and the entries of an earlier version.
     pub(crate) fn reusing(self, known: Arc<Nodes>, mut earlier: Vec<Arc<Entry>>) -> Self {
-        earlier.sort_unstable_by(|a, b| a.cid.cmp(&b.cid));
+        earlier.sort_unstable_by_key(|it| it.cid);
         Self {
             known,
             earlier,
