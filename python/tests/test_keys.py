@@ -98,7 +98,7 @@ def expected(said: list[str]) -> set[str]:
 def test_a_table_has_the_keys_of_the_engine(path: Place, hint: Any, tmp_path: Path) -> None:
     typed = set(form_of(hint).keys)
     # The engine takes these out before it reads the rest.
-    apart = {"protocol", "model", "order", "experiment", "compare", "sweep"}
+    apart = {"order", "experiment", "compare", "sweep"}
     typed -= {
         (): {*apart, *PYTHON_KEYS, "builtin_laws", *ProtocolTables.__annotations__} - {"kademlia"},
     }.get(path, {"kind"} if path in TAGGED else set())
