@@ -97,7 +97,6 @@ def test_stated_rules_are_enforced(
         ("self.cx = cx", "`cx` of p0 holds a `cx`", "cannot copy a peer's state"),
         ("self.id = __import__('uuid').uuid4().hex", "called again", "`uuid`"),
         ("import os; os.urandom(1)", "uses `os.urandom`", "`uuid`"),
-        ("import time; time.time()", "uses `time.time`", "no clock"),
     ],
 )
 def test_an_undecided_hidden_test_tells_the_cause(
@@ -205,12 +204,8 @@ def test_records():
 
 
 DRAWS = """
-import os, random, secrets, time, uuid
+import os, random, secrets, uuid
 AT_IMPORT = random.random()
-
-class Clock:
-    now = time.time
-    def read(self): return self.now(), time.time(), time.time_ns()
 
 def draw():
     values = [AT_IMPORT, random.random(), random.Random().random(), random.Random().random()]
@@ -229,7 +224,7 @@ def test_a_plain_function_and_its_test_draw_the_same_in_every_grading(tmp_path: 
     (folder / "test_open.py").write_text(f"""{source}
 import solution, peerglass.world
 def test_it():
-    values = [*draw(), *solution.draw(), *solution.Clock().read()]
+    values = draw() + solution.draw()
     assert False, f"{{len(values) - len(set(values))}} are equal in {{values}}"
 """)
     one, other = (graded(warm(folder), tmp_path, source).says for _ in range(2))

@@ -6,28 +6,15 @@
 from __future__ import annotations
 
 import functools
-import itertools
 import os
 import random
 import sys
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from types import MethodType
 from typing import Any
 
 from peerglass._scenario import unused_seed
-
-_EPOCH_NS, _TICK_NS = 1_735_689_600 * 10**9, 2 * 10**6
-
-
-def replace_wall_clock() -> None:
-    """Makes `time.time` count its readings, or ids in milliseconds would collide by chance."""
-    readings = itertools.count(_EPOCH_NS, _TICK_NS)
-    clocks = {"time": lambda: next(readings) / 1e9, "time_ns": lambda: next(readings)}
-    for name, clock in clocks.items():
-        # Like a built-in function, it must not become a method as a class attribute.
-        setattr(time, name, staticmethod(functools.wraps(getattr(time, name))(clock)))
 
 
 @contextmanager

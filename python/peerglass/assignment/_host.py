@@ -246,7 +246,6 @@ def main() -> None:  # pragma: no cover (a confined process cannot record covera
     os.chdir(folder)
     sys.path.insert(0, str(folder))
     sys.meta_path.insert(0, _NoAnswers())
-    _entropy.replace_wall_clock()
     try:
         _limits.limit_solution(seconds)
     except PeerglassError as why:
