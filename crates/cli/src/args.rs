@@ -137,7 +137,7 @@ pub(crate) struct ChatArgs {
     #[arg(
         long,
         conflicts_with_all = [
-            "posts", "invite", "meet", "anonymous", "carriers", "settings", "relay", "upnp"
+            "posts", "invite", "meet", "anonymous", "transports", "settings", "relay", "upnp"
         ]
     )]
     pub(crate) mesh: bool,
@@ -161,7 +161,7 @@ pub(crate) struct ChatArgs {
         value_delimiter = ',',
         conflicts_with = "discover"
     )]
-    pub(crate) carriers: Vec<String>,
+    pub(crate) transports: Vec<String>,
     /// Settings file of the messaging API that selects and configures those transports
     #[arg(long, value_name = "FILE", conflicts_with = "discover")]
     pub(crate) settings: Option<PathBuf>,

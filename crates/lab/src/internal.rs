@@ -18,7 +18,7 @@ pub use crate::search::counterexample::has_diverged;
 pub use crate::search::external::{DescribedPeer, ExternalInvariants};
 
 /// Makes a model check of `scenario`, and a run of its `[[order]]`, evaluate `invariants` too.
-pub fn set_external_laws(scenario: &mut Scenario, invariants: Arc<dyn ExternalInvariants>) {
+pub fn set_external_invariants(scenario: &mut Scenario, invariants: Arc<dyn ExternalInvariants>) {
     if let Some(protocol) = &mut scenario.protocol {
         protocol.external_invariants = Some(invariants);
     }

@@ -202,7 +202,7 @@ impl<S: Adapter> Prepared for S {
 pub(crate) type WatchOf<S> =
     Watch<<S as Adapter>::Protocol, <S as Adapter>::Host, Box<dyn Recorder>>;
 
-/// A typed run behind `Runner`. `checks_laws` is true if it checks invariants.
+/// A typed run behind `Runner`.
 struct Running<S: Adapter> {
     run: Run<WatchOf<S>, S>,
     checks_invariants: bool,

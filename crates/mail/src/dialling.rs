@@ -83,7 +83,7 @@ impl Dialling {
         let started = (0..=u8::MAX).zip(&config.carriers);
         let started =
             started.map(|(at, transport)| (transport.clone(), self.down.get(&at).cloned()));
-        Reply::Carriers {
+        Reply::Transports {
             started: started.collect(),
             unavailable: self.unavailable.clone(),
         }
@@ -136,15 +136,15 @@ impl<P: Host> Layer<'_, P> {
             Request::MaxKeys(max) => self.mail.finished.max_keys = Some(max),
             Request::Found(hints) => self.with_mail(cx, |mail, cx| mail.discover(&hints, cx)),
             Request::Lost(hints) => self.mail.presence.forget(&hints, cx.config()),
-            Request::Carriers => reply(tag, self.state.transports(cx.config()), cx),
+            Request::Transports => reply(tag, self.state.transports(cx.config()), cx),
             Request::Card { is_private } => {
                 let has_it = !is_private || cx.config().has_private();
                 let card = has_it.then(|| self.mail.identity.card(is_private).clone());
                 reply(tag, Reply::Card(card), cx);
             }
             Request::Unavailable(name, why) => self.state.unavailable.push((name, why)),
-            Request::CarrierStatus(at, Some(why)) => drop(self.state.down.insert(at, why)),
-            Request::CarrierStatus(at, None) => {
+            Request::TransportStatus(at, Some(why)) => drop(self.state.down.insert(at, why)),
+            Request::TransportStatus(at, None) => {
                 self.state.down.remove(&at);
                 // Private traffic had no fallback transport, so resume it without waiting for its
                 // backoff.
@@ -209,7 +209,7 @@ impl<P: Host> Layer<'_, P> {
         let find = |hint: Hint| cx.config().places.find(&hint).map(|path| (hint, path));
         let candidates: Vec<_> = hints.into_iter().filter_map(find).collect();
         if candidates.is_empty() {
-            return reply(tag, Reply::Dialled(Err(Failure::NoCarrier)), cx);
+            return reply(tag, Reply::Dialled(Err(Failure::NoTransport)), cx);
         }
         let pinned = self.state.pins.key(&name);
         let contact = pinned.and_then(|key| self.mail.contacts.get(key));

@@ -66,7 +66,7 @@ impl Report {
             Self::Rate {
                 carrier: transport,
                 rate,
-            } => mail.pacer.set_rate(Scope::Carrier(transport), rate),
+            } => mail.pacer.set_rate(Scope::Transport(transport), rate),
             Self::Room {
                 carrier: transport,
                 has_room,

@@ -157,7 +157,7 @@ impl Net {
                     timeout,
                 };
                 match self.request_dialling(request).await? {
-                    Reply::Dialled(Err(Failure::NoCarrier)) if self.is_private_only().await? => {
+                    Reply::Dialled(Err(Failure::NoTransport)) if self.is_private_only().await? => {
                         let why = format!(
                             "cannot connect to {}: this peer has only private transports, and none \
                              for this address: use the peer's private address, such as \
@@ -166,7 +166,7 @@ impl Net {
                         );
                         Err(ConnectError::new(ErrorKind::NoTransport, why))
                     }
-                    Reply::Dialled(Err(Failure::NoCarrier)) if is_covert && !is_line(to) => {
+                    Reply::Dialled(Err(Failure::NoTransport)) if is_covert && !is_line(to) => {
                         let why = format!(
                             "cannot connect to {}: this peer uses covert HTTPS, and has no \
                              transport for this address: ask its operator for an access line",
@@ -207,10 +207,10 @@ impl Net {
     ///
     /// Fails if the peer has stopped.
     pub async fn transports(&self) -> Result<Vec<TransportStatus>, Stopped> {
-        let Reply::Carriers {
+        let Reply::Transports {
             started,
             unavailable,
-        } = self.request_dialling(Request::Carriers).await?
+        } = self.request_dialling(Request::Transports).await?
         else {
             return Err(self.stopped());
         };
@@ -303,7 +303,7 @@ impl Net {
 fn explain(failure: Failure, address: &str, hints: &[Hint]) -> ConnectError {
     let address = one_line(address);
     let (kind, why) = match failure {
-        Failure::NoCarrier => {
+        Failure::NoTransport => {
             let mut names: Vec<&str> = hints.iter().map(|hint| &*hint.carrier).collect();
             names.dedup();
             let names = names.join("` or `");

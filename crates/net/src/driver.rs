@@ -467,7 +467,7 @@ impl Driver {
             let set = |all: &mut Problems| drop(all.insert(about.name.clone(), problem.clone()));
             self.parts.problems.send_modify(set);
         }
-        self.notify(dialling::Request::CarrierStatus(transport, problem));
+        self.notify(dialling::Request::TransportStatus(transport, problem));
     }
 
     /// Handles a lost address, and reports why if dialling it failed.

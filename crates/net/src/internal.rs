@@ -30,7 +30,7 @@ expose! {
 expose! {
     pub trait SettingsExt for Settings {
         #[must_use]
-        fn failed_carrier(self, name: String, why: String) -> Settings;
+        fn failed_transport(self, name: String, why: String) -> Settings;
         #[must_use]
         fn is_anonymous(&self) -> bool;
         #[must_use]

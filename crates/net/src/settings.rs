@@ -143,7 +143,7 @@ impl Settings {
 
     /// Notes that a custom transport failed to start. That is an error, except in hybrid mode.
     #[must_use]
-    pub(crate) fn failed_carrier(mut self, name: String, why: String) -> Self {
+    pub(crate) fn failed_transport(mut self, name: String, why: String) -> Self {
         self.transports.failed.push((name, why));
         self
     }

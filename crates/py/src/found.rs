@@ -133,7 +133,7 @@ impl Run {
     fn arrive(
         &mut self,
         packet: (usize, usize, Data),
-        surprise: Option<InjectedFault>,
+        fault: Option<InjectedFault>,
         detail: &Detail,
     ) -> Cause {
         let mut equal = (0..self.in_flight.len()).filter(|at| self.in_flight[*at].0 == packet);
@@ -144,7 +144,7 @@ impl Run {
             equal.next()
         };
         let cause = match at {
-            Some(at) if surprise == Some(InjectedFault::Copied) => self.in_flight[at].1,
+            Some(at) if fault == Some(InjectedFault::Copied) => self.in_flight[at].1,
             Some(at) => self.in_flight.remove(at).1,
             None => Cause::NONE,
         };
@@ -152,7 +152,7 @@ impl Run {
         let to = Peer(packet.1 as u32);
         let class_message = ClassMessage::of(packet.2);
         let bytes = self.wire.wire_len(&class_message);
-        let lost = (surprise == Some(InjectedFault::Lost)).then_some(match detail.is_partitioned {
+        let lost = (fault == Some(InjectedFault::Lost)).then_some(match detail.is_partitioned {
             true => DropCause::Fault,
             false => DropCause::Loss,
         });

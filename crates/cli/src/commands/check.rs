@@ -40,14 +40,14 @@ pub(crate) struct CheckArgs {
     #[arg(long = "invariants", visible_alias = "laws")]
     #[arg(value_name = "NAMES", default_value = "all")]
     #[arg(value_parser = peerglass_catalog::invariants)]
-    laws: Invariants,
+    invariants: Invariants,
     /// Search for the shortest run in which a peer emits this event, instead of a violation
-    #[arg(long, value_name = "EVENT", conflicts_with = "laws")]
+    #[arg(long, value_name = "EVENT", conflicts_with = "invariants")]
     reach: Option<String>,
     /// Fault budget: the maximum number of faults in a run
     #[arg(long = "max-faults", visible_alias = "surprises")]
     #[arg(value_name = "N", default_value_t = 2)]
-    surprises: u32,
+    max_faults: u32,
     /// Kinds of faults, separated by commas: lost, copied, crash and early, which are the default,
     /// and partition and healing-partition
     #[arg(long, value_name = "KINDS", value_delimiter = ',')]
@@ -85,7 +85,7 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
     model.permanent_crashes |= args.permanent_crashes;
     let scenario = scenario.with_model(model);
     let mut limits = Limits {
-        surprises: args.surprises,
+        surprises: args.max_faults,
         states: args.states,
         ..Limits::default()
     };
@@ -95,7 +95,7 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
             .blaming_input(|| "use --kinds".to_owned())?;
     }
     let options = Options {
-        laws: args.laws.clone(),
+        laws: args.invariants.clone(),
         reach: args.reach.clone(),
         limits,
     };
@@ -111,10 +111,10 @@ pub(crate) fn run(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure>
     let found = searched.found.as_ref();
     let case = found.map(|found| write_case(args, &scenario, found, output));
     let report = Report {
-        selection: args.reach.is_none().then(|| args.laws.to_string()),
+        selection: args.reach.is_none().then(|| args.invariants.to_string()),
         invariants: match args.reach {
             Some(_) => Vec::new(),
-            None => invariant_names(&scenario, &args.laws, false),
+            None => invariant_names(&scenario, &args.invariants, false),
         },
         case: case.transpose()?,
         searched: &searched,
@@ -138,7 +138,7 @@ fn in_python(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure> {
         "json": output.json,
         "peers": args.peers,
         "arguments": {
-            "max_faults": args.surprises,
+            "max_faults": args.max_faults,
             "kinds": args.kinds.as_deref().map(names),
             "states": args.states,
             "events": args.events,
@@ -147,7 +147,7 @@ fn in_python(args: &CheckArgs, output: Output) -> Result<ExitCode, Failure> {
             "permanent_crashes": args.permanent_crashes.then_some(true),
         },
     });
-    let unsupported = [("--invariants", args.laws != Invariants::all())];
+    let unsupported = [("--invariants", args.invariants != Invariants::all())];
     python::search(&args.scenario, args.out.as_deref(), &options, &unsupported)
 }
 

@@ -37,8 +37,8 @@ pub enum Request {
     Found(Vec<Hint>),
     /// Stops announcing this peer at discovered addresses.
     Lost(Vec<Hint>),
-    /// Asks for [`Reply::Carriers`].
-    Carriers,
+    /// Asks for [`Reply::Transports`].
+    Transports,
     /// Asks for [`Reply::Card`].
     Card {
         /// Whether the card for private transports is wanted, or the one for plain transports.
@@ -47,7 +47,7 @@ pub enum Request {
     /// From the driver: the transport of this name could not be started, for this reason.
     Unavailable(String, String),
     /// From the driver: a transport is down for this reason, or up again.
-    CarrierStatus(u8, Option<String>),
+    TransportStatus(u8, Option<String>),
     /// From the driver: dialling failed for this reason.
     DialFailed(Path, String),
 }
@@ -63,7 +63,7 @@ pub enum Reply {
     /// One of this peer's cards. `None`: there is no private transport.
     Card(Option<Card>),
     /// The status of the transports.
-    Carriers {
+    Transports {
         /// The started transports, each with the reason if it is down.
         started: Vec<(TransportInfo, Option<String>)>,
         /// The names of the transports that failed to start, each with the reason.
@@ -76,7 +76,7 @@ pub enum Reply {
 #[non_exhaustive]
 pub enum Failure {
     /// None of the addresses belongs to a transport of this peer.
-    NoCarrier,
+    NoTransport,
     /// No peer responded. Holds the reasons that the transports reported.
     Silent(Vec<String>),
     /// A card with this key was received, but the challenge was not answered.
@@ -111,10 +111,10 @@ impl Describe for Request {
             Self::MaxKeys(_) => "max_keys",
             Self::Found(_) => "found",
             Self::Lost(_) => "lost",
-            Self::Carriers => "carriers",
+            Self::Transports => "carriers",
             Self::Card { .. } => "own_card",
             Self::Unavailable(..) => "unavailable",
-            Self::CarrierStatus(..) => "carrier_status",
+            Self::TransportStatus(..) => "carrier_status",
             Self::DialFailed(..) => "dial_failed",
         }
     }
@@ -140,7 +140,7 @@ impl Describe for Reply {
             Self::Dialled(Err(_)) => "not_connected",
             Self::Forgotten(_) => "forgotten",
             Self::Card(_) => "own_card",
-            Self::Carriers { .. } => "carriers",
+            Self::Transports { .. } => "carriers",
         }
     }
 

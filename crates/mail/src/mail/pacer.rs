@@ -50,7 +50,7 @@ pub struct Timer(Scope, Wait);
 /// The scope of one rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Scope {
-    Carrier(u8),
+    Transport(u8),
     /// A route through gateways, which is as slow as its slowest hop.
     Path(Path),
 }
@@ -102,7 +102,7 @@ pub(crate) struct Pacer {
 
 impl Pacer {
     fn scope(&self, path: Path) -> Option<Scope> {
-        let mut scopes = [Scope::Path(path), Scope::Carrier(path.carrier)].into_iter();
+        let mut scopes = [Scope::Path(path), Scope::Transport(path.carrier)].into_iter();
         scopes.find(|scope| self.links.contains_key(scope))
     }
 
@@ -161,7 +161,7 @@ impl Pacer {
     /// Returns whether bytes of the kind that `backlog` counts are queued for `path`, or for the
     /// first link of a route to `to`.
     pub(super) fn has_backlog(&self, to: PublicKey, path: Path) -> bool {
-        let mut transports = self.links.range(..=Scope::Carrier(u8::MAX));
+        let mut transports = self.links.range(..=Scope::Transport(u8::MAX));
         let has_routed = |link: &Link| {
             link.queue
                 .backlog(Some(to), TRANSIENT_CLASS, path.peer)
@@ -210,13 +210,13 @@ impl Pacer {
 
     /// Returns the rate that a transport has reported, in bytes a second.
     pub(crate) fn rate(&self, transport: u8) -> Option<u64> {
-        self.links.get(&Scope::Carrier(transport))?.rate()
+        self.links.get(&Scope::Transport(transport))?.rate()
     }
 
     /// Notes whether a transport that applies back-pressure takes another frame.
     pub(crate) fn set_room(&mut self, transport: u8, has_room: bool) {
         self.links
-            .entry(Scope::Carrier(transport))
+            .entry(Scope::Transport(transport))
             .or_default()
             .room = Some(has_room);
     }
@@ -277,7 +277,7 @@ impl Mail {
         };
         // The scheduling class of an envelope that is sent only once is not known any more. It goes
         // first, or the later ones of that class would overtake it.
-        let link = self.pacer.links.get_mut(&Scope::Carrier(transport));
+        let link = self.pacer.links.get_mut(&Scope::Transport(transport));
         let Some(link) = link.filter(|it| it.has_released() || flight.is_none()) else {
             return cx.send(peer, message);
         };
@@ -370,7 +370,7 @@ impl Mail {
             while let Some(queued) = link.pop(now, &mut |queued| self.is_needed(queued, cx)) {
                 released.push(queued);
             }
-            let (Scope::Carrier(transport)
+            let (Scope::Transport(transport)
             | Scope::Path(Path {
                 carrier: transport, ..
             })) = *scope;

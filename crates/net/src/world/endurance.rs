@@ -157,7 +157,7 @@ impl Traffic {
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     None,
-    Trouble(TransportFault),
+    Transport(TransportFault),
     Restart(&'static str),
     /// A peer is down for hours.
     Crash(&'static str),
@@ -172,9 +172,9 @@ impl Fault {
     fn random(rng: &mut Rng) -> Self {
         let peer = NAMES[rng.index(NAMES.len())];
         match rng.below(8) {
-            0 => Self::Trouble(TransportFault::Loss(rng.unit() / 2.0)),
-            1 => Self::Trouble(TransportFault::Doubles(rng.unit())),
-            2 => Self::Trouble(TransportFault::Delay(
+            0 => Self::Transport(TransportFault::Loss(rng.unit() / 2.0)),
+            1 => Self::Transport(TransportFault::Doubles(rng.unit())),
+            2 => Self::Transport(TransportFault::Delay(
                 rng.duration(Duration::ZERO, SECOND * 3),
             )),
             3 => Self::Restart(peer),
@@ -292,7 +292,7 @@ impl Run {
         self.check(
             faults
                 .iter()
-                .any(|fault| !matches!(fault, Fault::None | Fault::Trouble(_))),
+                .any(|fault| !matches!(fault, Fault::None | Fault::Transport(_))),
         );
     }
 
@@ -300,7 +300,7 @@ impl Run {
         let [sender, receiver, friend] = self.nets();
         match fault {
             Fault::None => {}
-            Fault::Trouble(fault) => self.world.trouble("lan", fault, BUSY),
+            Fault::Transport(fault) => self.world.trouble("lan", fault, BUSY),
             Fault::Restart(peer) => self.world.restart(peer),
             Fault::Crash(peer) => self.world.crash(peer),
             Fault::Partition(peer, duration) => self.world.partition(&[peer], duration),

@@ -225,7 +225,7 @@ impl<'a> Run<'a> {
                 self.world.run_for(duration);
                 NAMES.iter().for_each(|name| self.world.restart(name));
             }
-            Step::Trouble(transport, fault, duration) => {
+            Step::Transport(transport, fault, duration) => {
                 self.world.trouble(TRANSPORTS[transport], fault, duration);
             }
             Step::Partition(peer, duration) => self.world.partition(&[NAMES[peer]], duration),

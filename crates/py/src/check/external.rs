@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use peerglass_core::describe::Step;
 use peerglass_core::show::DRAWING;
 use peerglass_lab::Scenario;
-use peerglass_lab::internal::{DescribedPeer, ExternalInvariants, set_external_laws};
+use peerglass_lab::internal::{DescribedPeer, ExternalInvariants, set_external_invariants};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
@@ -36,7 +36,7 @@ pub(super) fn with_invariants<T>(
     };
     let raised = Mutex::default();
     let judge = Arc::new(PythonInvariants { function, raised });
-    set_external_laws(&mut scenario, Arc::<PythonInvariants>::clone(&judge));
+    set_external_invariants(&mut scenario, Arc::<PythonInvariants>::clone(&judge));
     let result = work(scenario);
     let raised = judge.raised().take();
     raised.map_or(result, Err)

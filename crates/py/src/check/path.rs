@@ -54,9 +54,9 @@ impl ClassSystem {
         dict.set_item("what", what)?;
         dict.set_item("from", from)?;
         dict.set_item("value", value)?;
-        let surprise = moment.surprise.filter(|_| !detail.is_cut_off);
+        let fault = moment.surprise.filter(|_| !detail.is_cut_off);
         let partition = detail.is_partitioned.then_some("partition");
-        dict.set_item("surprise", partition.or(surprise.map(InjectedFault::name)))?;
+        dict.set_item("surprise", partition.or(fault.map(InjectedFault::name)))?;
         let sent = moment
             .sent
             .iter()

@@ -41,7 +41,7 @@ fn net_is_anonymous(custom: Vec<String>, settings: Option<PathBuf>, keys: &str) 
         None => Settings::new(PathBuf::new()),
     };
     for name in custom {
-        builder = builder.failed_carrier(name, String::new());
+        builder = builder.failed_transport(name, String::new());
     }
     builder = builder.environment().map_err(settings_error)?;
     Ok(builder
@@ -88,7 +88,7 @@ fn open_net(
         builder = builder.carrier(link?.cast::<NetLink>()?.get().transport()?);
     }
     for (name, why) in failed {
-        builder = builder.failed_carrier(name, why);
+        builder = builder.failed_transport(name, why);
     }
     builder = builder.environment().map_err(settings_error)?;
     builder = builder.arguments(keys).map_err(settings_error)?;

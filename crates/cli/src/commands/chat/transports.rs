@@ -51,12 +51,12 @@ impl Transports {
         let has_libp2p = !settings.is_anonymous() && names.iter().any(|name| name == "libp2p");
         let has_relays = has_libp2p || !is_concealed;
         let relays = if has_relays { &args.relay[..] } else { &[] };
-        let are_selected = args.settings.is_some() || !args.carriers.is_empty();
+        let are_selected = args.settings.is_some() || !args.transports.is_empty();
         let has_friends = args.invite || !args.meet.is_empty();
         Ok(Self {
             folder,
             settings: args.settings.clone(),
-            transports: args.carriers.clone(),
+            transports: args.transports.clone(),
             names,
             are_required: are_selected || has_friends || is_concealed || args.no_lan,
             warning: settings.warning(),
@@ -113,7 +113,7 @@ impl Transports {
 fn has_default_transports(args: &ChatArgs) -> bool {
     let is_set = |name| std::env::var_os(name).is_some();
     args.settings.is_none()
-        && args.carriers.is_empty()
+        && args.transports.is_empty()
         && !is_set("PEERGLASS_NET_CARRIERS")
         && !is_set("PEERGLASS_NET_MODE")
 }
@@ -121,7 +121,7 @@ fn has_default_transports(args: &ChatArgs) -> bool {
 /// Returns the settings of this run. Those that cannot be read are an error, because they may have
 /// asked for an anonymous or covert chat.
 pub(super) fn settings(args: &ChatArgs) -> Result<Settings, Failure> {
-    let settings = read(args.settings.as_deref(), &args.carriers).blaming_input(doing)?;
+    let settings = read(args.settings.as_deref(), &args.transports).blaming_input(doing)?;
     Ok(match args.anonymous {
         true => settings.mode(Mode::Anonymous),
         false => settings,

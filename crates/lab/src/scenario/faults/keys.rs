@@ -15,7 +15,7 @@ use crate::units::{Rate, Share, Skew, Span};
 #[serde(rename_all = "kebab-case")]
 #[allow(
     missing_docs,
-    reason = "the variants are documented at Fault, PeerTrouble and LinkTrouble"
+    reason = "the variants are documented at Fault, PeerFaultSpec and LinkFaultSpec"
 )]
 pub enum Kind {
     #[default]

@@ -40,7 +40,7 @@ pub(super) enum Step {
     Restart(usize),
     /// All peers are down for so long that keys may change or expire.
     AllOff(Duration),
-    Trouble(usize, TransportFault, Duration),
+    Transport(usize, TransportFault, Duration),
     Partition(usize, Duration),
     /// Frames from one peer to another are lost on one transport.
     OneWay(usize, usize, usize, Duration),
@@ -127,7 +127,7 @@ impl Step {
                 let late = TransportFault::Delay(duration);
                 let moment = Duration::from_micros(50);
                 return vec![
-                    Self::Trouble(transport, late, moment),
+                    Self::Transport(transport, late, moment),
                     Self::Request(peer, other),
                     Self::Wait(Duration::from_secs(2)),
                 ];
@@ -144,7 +144,7 @@ impl Step {
                     TransportFault::Doubles(part),
                     delay,
                 ];
-                Self::Trouble(transport, all[rng.index(all.len())], duration)
+                Self::Transport(transport, all[rng.index(all.len())], duration)
             }
             18 => Self::Partition(peer, duration),
             19 => Self::OneWay(peer, other, transport, duration),
