@@ -91,10 +91,25 @@ impl Error {
 
     /// Returns the exit code, the operation and the cause, to send them to another process.
     pub(crate) fn parts(&self) -> (u8, String, String) {
-        let text = self.to_string();
-        let doing = format!("cannot {}: ", redact::text(one_line(&self.doing)));
-        let why = text.strip_prefix(&doing).unwrap_or(&text);
-        (self.code as u8, self.doing.clone(), why.to_owned())
+        (self.code as u8, self.doing.clone(), self.causes())
+    }
+
+    /// Returns the cause, then each further cause on its own line.
+    fn causes(&self) -> String {
+        let mut printed = text_of(&*self.source);
+        let mut causes = printed.clone();
+        let mut cause = self.source.source();
+        while let Some(error) = cause {
+            let text = text_of(error);
+            // Many error types repeat their source in their own sentence.
+            if !printed.contains(&text) {
+                causes.push_str("\n  because ");
+                causes.push_str(&text);
+                printed.push_str(&text);
+            }
+            cause = error.source();
+        }
+        causes
     }
 
     /// Reverses [`Error::parts`].
@@ -165,23 +180,8 @@ impl From<Code> for ExitCode {
 impl Display for Error {
     /// Writes `cannot DOING: WHY`, then each further cause on its own line.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut printed = text_of(&*self.source);
-        write!(
-            f,
-            "cannot {}: {printed}",
-            redact::text(one_line(&self.doing))
-        )?;
-        let mut cause = self.source.source();
-        while let Some(error) = cause {
-            let text = text_of(error);
-            // Many error types repeat their source in their own sentence.
-            if !printed.contains(&text) {
-                write!(f, "\n  because {text}")?;
-                printed.push_str(&text);
-            }
-            cause = error.source();
-        }
-        Ok(())
+        let doing = redact::text(one_line(&self.doing));
+        write!(f, "cannot {doing}: {}", self.causes())
     }
 }
 

@@ -17,7 +17,6 @@ use crate::lan::warn_if_undiscoverable;
 use crate::offer::{Offer, to_parcel};
 use crate::options::share::Terms;
 use crate::report::Reporter;
-use crate::text::count;
 use crate::transfers::address_of;
 use crate::transfers::table::Table;
 
@@ -146,8 +145,9 @@ async fn report_uses(mut events: broadcast::Receiver<Event>, reporter: Reporter)
                  share again for a new one. With --words 3 it allows many more attempts"
             )),
             Ok(Event::Guessed { number, left }) => reporter.warn(format_args!(
-                "a peer typed {number} with wrong words; the code is closed after {} more",
-                count(left.into(), "wrong try").replace("trys", "tries")
+                "a peer typed {number} with wrong words; the code is closed after {left} \
+                 wrong {} more",
+                if left == 1 { "try" } else { "tries" }
             )),
             Ok(Event::Given { number, left, .. }) => reporter.info(match left {
                 0 => format!(

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use super::labels::LegendEntry;
-use super::scene::{BUSY, FEW, PeerView, Scene};
+use super::scene::{BUSY, CONDITIONS, FEW, PeerView, Scene};
 use super::svg::{Font, Pen, Point, Svg, beside, between, towards};
 use super::{counted, distinct, overlay};
 use crate::colours::{self, BAD, BYZANTINE, DATA, FAINT, INK, MUTED, NEUTRAL};
@@ -395,12 +395,11 @@ fn captions(scene: &Scene<'_>, svg: &mut Svg, legend: &mut Vec<LegendEntry>) {
     }
     if scene.radius < LARGE_RADIUS {
         legend.push((None, format!("{} peers", scene.peers.len())));
-        legend.extend(counts.into_iter().take(10).map(|(word, count)| match word {
-            "not started" => (None, format!("○ not started: {count}")),
-            "down" => (None, format!("× down: {count}")),
-            "paused" => (None, format!("□ paused: {count}")),
-            "Byzantine" => (None, format!("◇ Byzantine: {count}")),
-            role => (Some(scene.palette.role(role)), format!("{role}: {count}")),
+        legend.extend(counts.into_iter().take(10).map(|(word, count)| {
+            match CONDITIONS.into_iter().find(|(_, known, _)| *known == word) {
+                Some((.., symbol)) => (None, format!("{symbol} {word}: {count}")),
+                None => (Some(scene.palette.role(word)), format!("{word}: {count}")),
+            }
         }));
     }
     let running = scene.peers.values().filter(|view| !view.is("down"));

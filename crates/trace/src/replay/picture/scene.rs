@@ -28,6 +28,14 @@ pub(super) const BUSY: usize = 40;
 /// The maximum number of peers that are drawn as discs rather than dots.
 pub(super) const FEW: usize = 64;
 
+/// The kinds of a peer's faults, each with its word and its symbol in the legend.
+pub(super) const CONDITIONS: [(&str, &str, &str); 4] = [
+    ("unstarted", "not started", "○"),
+    ("down", "down", "×"),
+    ("paused", "paused", "□"),
+    ("byzantine", "Byzantine", "◇"),
+];
+
 /// The state fields whose peers are not drawn as links: they are not overlay links, or only follow
 /// the ring and would hide Chord's fingers.
 const NO_LINKS: [&str; 5] = [
@@ -150,15 +158,10 @@ impl<'a> PeerView<'a> {
 
     /// Returns the peer's faults as words.
     pub(super) fn conditions(&self) -> impl Iterator<Item = &'static str> {
-        let all = [
-            ("unstarted", "not started"),
-            ("down", "down"),
-            ("paused", "paused"),
-            ("byzantine", "Byzantine"),
-        ];
-        all.into_iter()
-            .filter(|(kind, _)| self.is(kind))
-            .map(|(_, word)| word)
+        CONDITIONS
+            .into_iter()
+            .filter(|(kind, ..)| self.is(kind))
+            .map(|(_, word, _)| word)
     }
 
     /// Returns the peer's values, such as "term 2".
