@@ -138,8 +138,8 @@ class World:
         `transports` selects some of the world's. `strangers` and `group` are as in `net.open`,
         but `group` is only a name: no file is read. The peer keeps all three over restarts.
         """
-        carriers = renamed("transports", transports, "carriers", carriers)
-        chosen = None if carriers is None else [self._transport(it) for it in _names(carriers)]
+        transports = renamed("transports", transports, "carriers", carriers)
+        chosen = None if transports is None else [self._transport(it) for it in _names(transports)]
         self._applications.setdefault(name, None)
         self.crash(name)
         self._own[name] = self._own.get(name, list(self._transports)) if chosen is None else chosen

@@ -217,7 +217,7 @@ class AnswersOnce(PingPong):
             super().on_message(sender, message, cx)
 
 
-def test_retransmitting_for_ever_violates_an_at_rest_law() -> None:
+def test_retransmitting_for_ever_violates_an_at_rest_invariant() -> None:
     lab = pg.Scenario(AnswersOnce, peers=2, asks=pg.ask(0, pg.Peer(1)), at_rest=answered)
     assert not lab.check(0)
     found = lab.check(1, kinds=["lost"])
@@ -265,7 +265,7 @@ class Blinks(Ticks):
         cx.wake_in("1 s")
 
 
-def test_a_law_that_holds_only_intermittently_is_undecided() -> None:
+def test_an_invariant_that_holds_only_intermittently_is_undecided() -> None:
     lab = pg.Scenario(Blinks, peers=1, at_rest=lambda world: world.peers[0].state.is_on)
     assert "never comes to rest" in gaps(lab)
 
@@ -472,7 +472,7 @@ class Announces(pg.Protocol):
         cx.emit("heard")
 
 
-def test_a_law_that_changes_its_argument_does_not_hide_a_violation() -> None:
+def test_an_invariant_that_changes_its_argument_does_not_hide_a_violation() -> None:
     def drains(world: pg.World) -> None:
         first, second = (peer.events for peer in world.peers)
         assert not (first and second)

@@ -1,4 +1,4 @@
-"""Consistency checks of runs, of files, and as laws."""
+"""Consistency checks of runs, of files, and as invariants."""
 
 import enum
 import json
@@ -100,7 +100,7 @@ def test_an_ask_that_peers_end_differently_is_a_gap() -> None:
         assert pg.Scenario(Everybody, peers=2, asks=asks, laws=[history.linearizable()]).check(0)
 
 
-def test_a_simulation_breaks_the_law_and_its_stored_run_has_the_same_verdict(
+def test_a_simulation_violates_the_invariant_and_its_stored_run_has_the_same_verdict(
     tmp_path: Path,
 ) -> None:
     asks = [pg.ask(0, Write((1, "a")), at="1 s"), pg.ask(1, "read", at="3 s")]
@@ -261,7 +261,9 @@ def test_an_undecided_check_never_passes() -> None:
         (Stack, {"initial": 1}, "__init__"),
     ],
 )
-def test_wrong_arguments_fail_when_the_law_is_made(model: Any, options: Any, expected: str) -> None:
+def test_wrong_arguments_fail_when_the_invariant_is_made(
+    model: Any, options: Any, expected: str
+) -> None:
     with pytest.raises(pg.PeerglassError, match=expected):
         history.invariant(model, **options)
 
@@ -274,7 +276,7 @@ def test_a_call_that_is_malformed_is_refused() -> None:
         history.check([{"f": "read"}])
 
 
-def test_a_law_says_what_it_promises() -> None:
+def test_an_invariant_says_what_it_promises() -> None:
     assert "at one instant" in history.linearizable().__doc__
     assert "real time" in history.invariant("list-append").__doc__
 

@@ -1,4 +1,4 @@
-"""What laws see and mean, which must be the same in simulations and in the model checker."""
+"""What invariants see and mean, which must be the same in simulations and the model checker."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ LAB = OLD.but(simulate_at_rest=True)
 
 
 @pytest.mark.filterwarnings("error::UserWarning")
-def test_a_simulation_evaluates_at_rest_laws_only_on_request() -> None:
+def test_a_simulation_evaluates_at_rest_invariants_only_on_request() -> None:
     lost = [pg.loss(1.0)]
     assert OLD.simulate(faults=lost).rested is None and OLD.start(faults=lost).finish()
     assert OLD.but(duration="1.001 s").simulate().rested is None
@@ -125,7 +125,7 @@ def test_an_ask_cannot_end_before_it_has_reached_a_peer() -> None:
     assert honest.simulate().history[0].end == 1 and not honest.check(0)
 
 
-def test_a_result_of_a_law_is_a_verdict_or_is_warned_of() -> None:
+def test_a_result_of_an_invariant_is_a_verdict_or_is_warned_of() -> None:
     lab = OLD.but(laws=lambda _: np.sum([1, 1]) <= 1)
     assert "it returned False" in str(lab.check(0).broken)
     with pytest.raises(pg.InvariantViolated, match="it returned False"):
@@ -136,7 +136,7 @@ def test_a_result_of_a_law_is_a_verdict_or_is_warned_of() -> None:
         lab.but(laws=lambda _: []).check(0)
 
 
-def test_a_peer_in_a_law_compares_as_its_number() -> None:
+def test_a_peer_in_an_invariant_compares_as_its_number() -> None:
     def compares(world: pg.World) -> None:
         first, second = world.peers
         assert pg.Peer(1) in world.peers and second in {pg.Peer(1)}
@@ -145,12 +145,12 @@ def test_a_peer_in_a_law_compares_as_its_number() -> None:
     assert not OLD.but(laws=compares).check(0)
 
 
-def test_a_search_without_laws_says_so() -> None:
+def test_a_search_without_invariants_says_so() -> None:
     assert "no invariants were given" in str(OLD.but(at_rest=[]).check(0))
     assert "no invariants were given" not in str(OLD.check(0))
 
 
-def test_the_hint_about_crashed_peers_is_only_for_laws() -> None:
+def test_the_hint_about_crashed_peers_is_only_for_invariants() -> None:
     class Forgets(Sends):
         def restart(self, cx: pg.Context) -> None:
             raise AttributeError("mine")
@@ -164,7 +164,7 @@ def test_the_hint_about_crashed_peers_is_only_for_laws() -> None:
         assert ("peer.up" in str(raised.value.__notes__)) == is_hinted
 
 
-def test_built_in_laws_are_checked_on_request() -> None:
+def test_built_in_invariants_are_checked_on_request() -> None:
     lab = pg.Scenario.from_file(Path(__file__).parents[2] / "labs/byzantine-leader.toml")
     lab.simulate(capture="off")
     checked = lab.but(builtin_laws=True)

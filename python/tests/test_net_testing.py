@@ -43,7 +43,7 @@ def test_assert_eventually_returns_the_value_or_the_last_failure() -> None:
             world.run(assert_eventually(times_out))
 
 
-def test_measure_finds_the_round_trip_time_and_the_rate_of_a_carrier() -> None:
+def test_measure_finds_the_round_trip_time_and_the_rate_of_a_transport() -> None:
     with World(carriers={"radio": 0.2}) as world:
         alice, _ = world.open("alice"), world.open("bob")
         bob = world.introduce("alice", "bob")

@@ -63,7 +63,7 @@ def test_retries_hold_in_every_order_of_events() -> None:
     assert found.covered == "all runs with at most 2 faults"
 
 
-def test_the_checker_finds_the_shortest_run_that_breaks_a_law() -> None:
+def test_the_checker_finds_the_shortest_run_that_violates_an_invariant() -> None:
     found = pings(Gullible).check()
     assert found and "answered_once" in str(found.broken)
     assert [event["surprise"] for event in found.path if event["surprise"]] == ["copied"]
@@ -77,7 +77,7 @@ def test_the_checker_finds_the_shortest_run_that_breaks_a_law() -> None:
     assert eval(again, {"check": pings(Gullible).check}).path == found.path
 
 
-def test_a_broken_law_ends_a_simulation_and_gives_its_run() -> None:
+def test_a_violated_invariant_ends_a_simulation_and_gives_its_run() -> None:
     with pytest.raises(pg.InvariantViolated, match="p0 was told twice") as broken:
         pings(Gullible).simulate(faults=[pg.copies(1.0)])
     assert broken.value.run.count("kind == event") >= 2
@@ -166,7 +166,7 @@ def test_the_checker_tells_what_led_to_an_exception() -> None:
     ]
 
 
-def test_a_law_may_do_to_a_state_what_it_likes() -> None:
+def test_an_invariant_may_do_to_a_state_what_it_likes() -> None:
     def forgets(world: pg.World) -> None:
         for peer in world.peers:
             peer.state.waiting.clear()
@@ -256,7 +256,7 @@ def test_paxos_agrees_in_every_order_of_its_messages() -> None:
     assert found.states > sized(100, 10_000)
 
 
-def test_a_paxos_that_forgets_is_caught_without_any_surprise() -> None:
+def test_a_paxos_that_forgets_is_caught_without_any_fault() -> None:
     found = agreement(Forgetful).check(surprises=0)
     assert found and "one_decision" in str(found.broken)
     assert not any(event["surprise"] for event in found.path)

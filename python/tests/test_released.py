@@ -406,7 +406,7 @@ def test_a_stored_assignment_is_verified_with_its_mutants(tmp_path: Path) -> Non
         python("-m", "peerglass", "assignment", "verify", "--mutants", folder)
 
 
-def test_told_gives_the_class_with_its_commands_survivors_and_laws() -> None:
+def test_told_gives_the_class_with_its_commands_survivors_and_invariants() -> None:
     class Keeps(pg.Protocol):
         survives = ("log",)
 

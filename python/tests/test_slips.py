@@ -111,7 +111,7 @@ class Restless(pg.Protocol):
         cx.send(sender, message)
 
 
-def test_laws_that_were_never_tried_are_named() -> None:
+def test_invariants_that_were_never_tried_are_named() -> None:
     lab = pg.Scenario(Restless, peers=2, asks=ASKS, at_rest=[nothing_is_told])
     found = lab.check(kinds=())
     assert found and not found.rested and "never evaluated" in str(found)

@@ -404,7 +404,7 @@ def test_an_exception_in_a_handler_stops_the_run_and_can_be_repeated() -> None:
         scenario.start(seed=1, actions=sim.actions).finish()
 
 
-def test_a_law_of_a_class_sees_an_injected_crash_at_once() -> None:
+def test_an_invariant_of_a_class_sees_an_injected_crash_at_once() -> None:
     def all_stay_up(world: pg.World) -> None:
         assert all(peer.up or peer.state is None for peer in world.peers)
 
@@ -418,7 +418,9 @@ def test_a_law_of_a_class_sees_an_injected_crash_at_once() -> None:
 
 
 @pytest.mark.parametrize("capture", ["full", "off"])
-def test_a_law_of_a_built_in_protocol_sees_a_state_that_lasts_one_round_trip(capture: str) -> None:
+def test_an_invariant_of_a_built_in_protocol_sees_a_state_that_lasts_one_round_trip(
+    capture: str,
+) -> None:
     def no_candidate(world: pg.World) -> bool:
         return all(peer.state.role != "candidate" for peer in world.peers if peer.up)
 
@@ -429,7 +431,7 @@ def test_a_law_of_a_built_in_protocol_sees_a_state_that_lasts_one_round_trip(cap
     assert broken.value.run.summary["seconds"] == pytest.approx(int(first["t_ns"]) / 1e9)
 
 
-def test_laws_that_hold_change_no_record_and_see_every_event() -> None:
+def test_invariants_that_hold_change_no_record_and_see_every_event() -> None:
     def note(world: pg.World) -> None:
         seen[:] = world.timeline
         assert not seen or seen[-1].time <= world.now
@@ -443,7 +445,7 @@ def test_laws_that_hold_change_no_record_and_see_every_event() -> None:
     assert shares == sorted(shares) and len(shares) > 2 and shares[-1] == 1
 
 
-def test_laws_of_a_built_in_protocol_are_never_skipped() -> None:
+def test_invariants_of_a_built_in_protocol_are_never_skipped() -> None:
     def lazy(world: pg.World) -> Any:
         yield
 
@@ -458,7 +460,7 @@ def test_laws_of_a_built_in_protocol_are_never_skipped() -> None:
         fork.inject(pg.crash(2))
 
 
-def test_a_law_that_waits_for_a_time_is_checked_although_nothing_changes() -> None:
+def test_an_invariant_that_waits_for_a_time_is_checked_although_nothing_changes() -> None:
     def late(world: pg.World) -> None:
         assert world.now < 4, "it is late"
 

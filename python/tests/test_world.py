@@ -44,7 +44,7 @@ def test_all_arrives_once_and_a_seed_gives_the_same_run() -> None:
     assert first == heard(1) != heard(2)
 
 
-def test_a_partition_holds_messages_back_and_a_slow_carrier_stands_in() -> None:
+def test_a_partition_holds_messages_back_and_a_slow_transport_stands_in() -> None:
     with World(carriers={"lan": 0.002, "radio": 2}) as world:
         alice, bob = world.open("alice"), world.open("bob")
         bob.add(alice.card)
@@ -98,7 +98,7 @@ def test_in_the_example_everybody_greets_everybody(capsys: pytest.CaptureFixture
     assert len(lines) == len(set(lines)) == 6
 
 
-def test_peers_have_their_own_carriers_and_policies_also_after_a_restart() -> None:
+def test_peers_have_their_own_transports_and_policies_also_after_a_restart() -> None:
     with World(carriers={"lan": 0.002, "websocket": 0.05}) as world:
         world.set_discovery("websocket", False)
         alice = world.open("alice", carriers=["websocket"])
@@ -227,7 +227,7 @@ def test_a_run_opens_in_the_replay(tmp_path: Path) -> None:
         world.replay()
 
 
-def test_carriers_without_round_trip_times_are_refused() -> None:
+def test_transports_without_round_trip_times_are_refused() -> None:
     with pytest.raises(TypeError, match="round-trip times"):
         World(carriers=["lan"])  # type: ignore
 
