@@ -49,6 +49,7 @@ mod mesh;
 mod mix;
 mod pow;
 pub mod radio;
+mod released;
 
 use std::fmt::Display;
 use std::sync::LazyLock;
@@ -61,8 +62,7 @@ use peerglass_lab::runner::AnyProtocol;
 use peerglass_lab::subject::row;
 use peerglass_lab::summary::{Amount, Measure};
 
-// A released name.
-pub use invariants as laws;
+pub use released::laws;
 
 /// The protocols that are not compiled into the lab. Add a new one here, as `row::<ItsSubject>()`
 /// or `discovery_row::<ItsProtocol>()`.
