@@ -315,7 +315,8 @@ impl Outbox {
     }
 
     /// Changes the receiver of one of this peer's own messages, and returns the row to save.
-    /// Forwarded envelopes cannot be readdressed, because their senders encrypted them.
+    /// Forwarded envelopes cannot be readdressed, because their senders encrypted them. Nor can
+    /// publications: the new receiver lacks their subscription, and would discard them.
     pub(crate) fn readdress(
         &mut self,
         number: u64,
@@ -323,7 +324,8 @@ impl Outbox {
         position: u64,
     ) -> Option<Vec<u8>> {
         self.get(number)
-            .filter(|draft| draft.kind == Kind::Own && self.find(to, draft.id).is_none())?;
+            .filter(|draft| draft.kind == Kind::Own && draft.headers.subscription.is_none())
+            .filter(|draft| self.find(to, draft.id).is_none())?;
         let mut draft = self.forget(number)?;
         draft.position = position;
         let attributes = Arc::make_mut(&mut draft.attributes);

@@ -135,6 +135,28 @@ fn a_hub_that_is_a_friend_holds_messages_and_publications_for_a_member_that_has_
 }
 
 #[test]
+fn replacing_a_member_moves_its_messages_and_counts_its_publications() {
+    let mut star = Star::new();
+    let [shop, old] = ["shop", "old"].map(|name| star.join(name));
+    let _archive = subscribe(&mut star.world, &old, durable());
+    star.world.crash("old");
+    publish(&mut star.world, &shop, 3);
+    let _sent = star
+        .world
+        .run(shop.send(old.key(), "call me"))
+        .unwrap()
+        .unwrap();
+    let new = star.join("new");
+    let archive = subscribe(&mut star.world, &new, durable());
+    shop.replace(old.key(), new.card());
+    assert!(read_later(&mut star.world, &archive).is_empty());
+    let item = star.world.run_within(SECOND, new.next()).flatten();
+    assert!(matches!(item, Some(Item::Message(it)) if it.text() == Some("call me")));
+    let drained = star.world.run_within(SECOND, shop.drain());
+    assert_eq!(*drained.unwrap().unwrap().missed(), [("ended", 3)].into());
+}
+
+#[test]
 fn a_newcomer_publishes_to_a_durable_subscriber_that_is_restarting() {
     let mut star = Star::new();
     let _screen = subscribe(&mut star.world, &star.hub, Subscribe::new("order"));
