@@ -1,5 +1,7 @@
 //! Shutdown: draining the backlog, and reporting what remains undelivered or unread.
 
+use std::collections::BTreeMap;
+
 use peerglass_core::Cx;
 
 use super::drops::DropReason;
@@ -23,10 +25,10 @@ impl<P: Host> Layer<'_, P> {
         let state = &*self.state;
         let is_drained = !state.draining.is_empty()
             && self.mail.admission.is_empty()
-            && state.jobs.len() == 0
             && state.publishing.is_empty()
             && state.waiting.len() == 0
-            && state.outgoing.unsent().next().is_none();
+            && state.outgoing.unsent().next().is_none()
+            && (state.jobs.len() == 0 || state.jobs.len() == self.jobs_for_expired_workers());
         // Wait for the subscribers' confirmations, so that the totals include the latest losses in
         // transit.
         if is_drained
@@ -39,7 +41,7 @@ impl<P: Host> Layer<'_, P> {
             let mut totals = state.drops.totals();
             // These are reported but not recorded as dropped: their silent or expired subscribers
             // may yet confirm them.
-            let unacked = (state.outgoing.unacked() + for_expired) as u64;
+            let unacked = (state.outgoing.unacked() + for_expired + state.jobs.len()) as u64;
             if unacked > 0 {
                 *totals.entry(DropReason::Unconfirmed.name()).or_default() += unacked;
             }
@@ -47,6 +49,18 @@ impl<P: Host> Layer<'_, P> {
                 reply(tag, Reply::Drained(totals.clone()), cx);
             }
         }
+    }
+
+    /// Returns the number of jobs in the queue groups whose workers have all expired.
+    fn jobs_for_expired_workers(&self) -> usize {
+        let mut have_expired = BTreeMap::new();
+        for (peer, interest) in self.interests().filter(|(_, it)| it.prefetch > 0) {
+            *have_expired.entry(&interest.queue).or_insert(true) &=
+                self.mail.contacts.is_expired(peer);
+        }
+        have_expired.retain(|_, all| *all);
+        let groups = have_expired.into_keys().flatten();
+        groups.map(|group| self.state.jobs.count(group)).sum()
     }
 
     /// Asks the subscribers to confirm the last transient publications, and returns those whose

@@ -88,3 +88,30 @@ fn the_copies_for_an_expired_member_make_room_for_one_that_is_away() {
     let room = star.join_with("bob", durable());
     assert_eq!(read_later(&mut star.world, &room), orders);
 }
+
+#[test]
+fn a_job_holds_up_drain_only_until_its_workers_have_expired() {
+    let (mut star, shop) = after_a_visit(100);
+    let worker = || {
+        Subscribe::new("cake")
+            .queue("bakers")
+            .durable("cakes")
+            .prefetch(1)
+    };
+    let _oven = star.join_with("baker", worker());
+    star.world.crash("baker");
+    star.world.run_for(LIFE / 2);
+    star.world
+        .run(shop.publish("cake", "plum"))
+        .unwrap()
+        .unwrap();
+    assert!(star.world.run_within(SECOND, shop.drain()).is_none());
+    star.world.run_for(LIFE * 3 / 4);
+    let drained = star.world.run_within(SECOND, shop.drain());
+    assert_eq!(
+        *drained.unwrap().unwrap().missed(),
+        [("unconfirmed", 1)].into()
+    );
+    let oven = star.join_with("baker", worker());
+    assert_eq!(read_later(&mut star.world, &oven), ["plum"]);
+}
