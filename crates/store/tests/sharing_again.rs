@@ -2,10 +2,12 @@
 #![cfg(target_os = "linux")]
 
 use std::fs::{self, File};
+use std::ops::ControlFlow;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 use peerglass_core::Rng;
+use peerglass_store::update::{Origin, Records, Update, Walk};
 use peerglass_store::{HashKind, ImportOptions, import};
 use test_support::{seeds, sized};
 
@@ -51,6 +53,31 @@ fn only_a_recent_file_or_one_with_unreliable_times_is_read_again() {
         Some(stick) => assert!(is_read_again(&stick.path(), |_| LATER)),
         None => test_support::skip("no exFAT disk can be mounted"),
     }
+}
+
+#[test]
+fn an_update_does_not_make_the_next_share_read_the_unchanged_files() {
+    if !Path::new("/proc/thread-self/io").exists() {
+        return test_support::skip("the kernel does not count reads");
+    }
+    let world = World::new();
+    let (store, folder) = (&world.store, world.out());
+    fs::create_dir(&folder).unwrap();
+    fs::write(folder.join("file"), noise("file", 2 << 20)).unwrap();
+    let options = ImportOptions::default();
+    let share = || store.share(&folder, &options, LATER, &mut quiet).unwrap();
+    let first = share();
+    let mut walk = Walk::new(first.root, None);
+    assert_eq!(walk.run(store).unwrap(), []);
+    let (origin, record) = (Origin::default(), Records::new(store.dir()).load(&folder));
+    let progress = &mut |_, _| ControlFlow::Continue(());
+    let mut update = Update::plan(store, &folder, walk.finish(), origin, record, progress).unwrap();
+    (update.apply(&[], true, &mut || ControlFlow::Continue(()))).unwrap();
+    update.index(LATER).unwrap();
+
+    let before = bytes_read();
+    assert_eq!(share(), first);
+    assert!(bytes_read() - before < 1 << 20);
 }
 
 #[test]

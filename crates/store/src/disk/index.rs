@@ -438,7 +438,7 @@ impl Index {
     }
 
     /// Returns whether the block is known to have a location in the file `id`.
-    pub(super) fn is_placed(&self, cid: &Cid, id: u64) -> bool {
+    pub(crate) fn is_placed(&self, cid: &Cid, id: u64) -> bool {
         let snapshot = self.snapshots().get(|| Snapshot::open(&*self.database()?));
         snapshot.is_ok_and(|it| it.has_place(cid, id))
     }

@@ -40,6 +40,14 @@ impl Update {
             let same = known
                 .find(index, &record.path)
                 .filter(|(_, it)| it.stamp == record.stamp);
+            // Writing the record again would drop its memo, and the next share would read the file.
+            if let Some((id, old)) = &same
+                && !old.growing
+                && old.access == record.access
+                && pieces.iter().all(|it| index.is_placed(&it.cid, *id))
+            {
+                continue;
+            }
             let file = same.map_or_else(|| index.new_file(), |(id, _)| id);
             let mut offset = 0;
             ops.push(Op::File(file, record));
