@@ -87,6 +87,8 @@ fn a_mistaken_pattern_is_reported_before_anything_is_published() {
     for flag in ["--publish", "--findable", "--listed"] {
         share(&teacher, &["course", flag, "--exclude", "/keys/"])
             .fails(2, &["/keys/", "matches nothing"]);
+        share(&teacher, &["course", flag, "--exclude", "*.bak\nkey"])
+            .fails(2, &["each of its lines"]);
     }
     let expanded = ["course", "--exclude", "key/1.sol", "course/key/2.sol"];
     share(&teacher, &expanded).fails(2, &["2.sol", "quote the pattern"]);
@@ -117,6 +119,10 @@ fn a_mistaken_pattern_is_reported_before_anything_is_published() {
     );
     let saved = share(&teacher, &["course", "--exclude", "*.tmp", "--publish"]).fine();
     assert!(!saved.err.contains("matches nothing"), "{saved:#?}");
+    for _ in 0..2 {
+        let misspelt = share(&teacher, &["course", "--exclude", "/keys/"]).fine();
+        assert!(misspelt.err.contains("matches nothing"), "{misspelt:#?}");
+    }
     share(&teacher, &["course", "course/sheet"]).fine();
 }
 
@@ -287,6 +293,9 @@ fn keeping_a_folder_inside_its_copy_names_the_commands_that_keep_the_copy() {
         assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
         pupil.run(&["unshare", "course"]).fine();
     }
+    teacher.write("extras/other", "1");
+    share(&teacher, &["extras", "--publish"]).fine();
+    assert_eq!(keep_inside("teacher/extras"), None);
     stranger.write("course/other", "1");
     let (_sharing, other) = stranger.share(&["course"]);
     assert_eq!(keep_inside(field(&other, "ticket")), None);
@@ -311,9 +320,10 @@ fn a_renamed_folder_is_looked_for_only_in_what_is_shared() {
 fn a_warning_about_a_pattern_says_what_is_wrong_with_it() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);
-    let cases: [(&[&str], u64, Option<&str>); 9] = [
+    let cases: [(&[&str], u64, Option<&str>); 10] = [
         (&["/key/*", "!/key/a"], 3, None),
         (&["*", "!sheet"], 2, None),
+        (&["*/"], 2, None),
         (&["/key/", "!/key/a"], 2, Some("has no effect")),
         (&["/key/*", "!/key/b"], 2, Some("has no effect")),
         (&["!/key/a", "/key/*"], 2, Some("has no effect")),

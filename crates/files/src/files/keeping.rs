@@ -116,7 +116,8 @@ impl Files {
     /// names no folder, and an update removes files, so only the user can choose that copy.
     fn nesting_warning(&self, request: &KeepRequest) -> Option<String> {
         let followed = load_followed(&self.dir).ok()?;
-        let (sender, root, is_whole) = match published_name(&followed, &request.source).ok()? {
+        let published = published_name(&followed, &request.source).ok()?;
+        let (sender, root, is_whole) = match &published {
             Some((publisher, path)) => (
                 publisher.info().map(|it| it.id.to_bytes()),
                 None,
@@ -139,8 +140,11 @@ impl Files {
         let (records, target) = (Records::new(self.dir.path()), request.target.path());
         let outer = target.ancestors().skip(1).find(|folder| {
             let record = records.load(folder);
+            let origin = record.origin();
+            let names = origin.name.as_ref().zip(published.as_ref());
+            let may_be_same = names.is_none_or(|(earlier, (_, name))| earlier == name);
             root.is_some_and(|it| record.is_of(&it))
-                || sender.is_some() && record.origin().sender == sender
+                || sender.is_some() && origin.sender == sender && may_be_same
         })?;
         let unshare = Hint::new("unshare").arg(&target);
         let keep = Hint::new("get").switch("--keep").switch("--update");

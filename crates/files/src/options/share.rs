@@ -90,8 +90,8 @@ impl ShareOptions {
     /// Adds a pattern of entries to leave out, as a line of `.gitignore` in the shared directory:
     /// `*.tmp`, `/solutions/`, or `!keep.tmp` for an exception. A directory that is shared
     /// already also keeps its earlier patterns; `!*` drops them. A new pattern that matches nothing
-    /// gets a warning. One that starts at the directory, as `/solutions/` does, is then an error if
-    /// the share is published or listed.
+    /// gets a warning. One that starts at the directory, as `/solutions/` does, or has several
+    /// lines, is then an error if the share is published or listed.
     #[must_use]
     pub fn exclude(mut self, pattern: impl Into<String>) -> Self {
         self.exclude.push(pattern.into());

@@ -70,8 +70,10 @@ impl Excludes {
         }
         for pattern in given.iter().filter(|it| !is_negation(it)) {
             let is_known = paths.iter().any(|path| saved.of(path).contains(pattern));
-            if !is_known && !matches_any(paths, pattern)? {
-                report_unmatched(pattern, options, &dir.reporter)?;
+            if (!is_known || is_suspect(pattern)) && !matches_any(paths, pattern)? {
+                // What a known pattern excluded may have been deleted since.
+                let may_fail = !is_known && (options.publish || options.findable || options.listed);
+                report_unmatched(pattern, may_fail, &dir.reporter)?;
             }
         }
         Ok(saved)
@@ -324,16 +326,11 @@ fn warn_of_unused_exceptions(
     Ok(())
 }
 
-/// Warns that `pattern` matches nothing. Fails instead if the pattern is anchored, and therefore
-/// probably mistyped, and other peers could fetch the share before the user has read the warning.
-fn report_unmatched(
-    pattern: &str,
-    options: &ShareOptions,
-    reporter: &Reporter,
-) -> Result<(), Error> {
-    let has_lines = pattern.trim().contains(['\n', '\r']);
-    let advice = has_lines.then_some("give each of its lines an --exclude of its own");
-    if is_anchored(pattern) && (options.publish || options.findable || options.listed) {
+/// Warns that `pattern` matches nothing. A suspect pattern fails instead if `may_fail`: other peers
+/// could fetch the share before the user has read the warning.
+fn report_unmatched(pattern: &str, may_fail: bool, reporter: &Reporter) -> Result<(), Error> {
+    let advice = has_lines(pattern).then_some("give each of its lines an --exclude of its own");
+    if may_fail && is_suspect(pattern) {
         let advice = advice.unwrap_or("correct it, or create what it is meant to exclude");
         let why = format!("it matches nothing: {advice}");
         return Err(Error::new(Code::Usage, format!("exclude {pattern:?}"), why));
@@ -345,13 +342,22 @@ fn report_unmatched(
     Ok(())
 }
 
+/// Returns whether `pattern` is probably a mistake if it matches nothing, unlike `*.tmp`.
+fn is_suspect(pattern: &str) -> bool {
+    has_lines(pattern) || is_anchored(pattern)
+}
+
+fn has_lines(pattern: &str) -> bool {
+    pattern.trim().contains(['\n', '\r'])
+}
+
 /// Returns whether `pattern` starts at the shared folder, instead of matching at any depth.
 fn is_anchored(pattern: &str) -> bool {
     !pattern.starts_with("**/") && pattern.trim_end_matches('/').contains('/')
 }
 
 fn matches_every_name(pattern: &str) -> bool {
-    pattern.ends_with('*') && pattern.trim_matches(['*', '/']).is_empty()
+    pattern.contains('*') && pattern.trim_matches(['*', '/']).is_empty()
 }
 
 fn is_negation(pattern: &str) -> bool {

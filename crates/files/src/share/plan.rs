@@ -322,8 +322,8 @@ impl Plan {
         let path = one_line(&share.path);
         if has_excluded && share.bytes == 0 {
             reporter.warn(format_args!(
-                "the patterns leave no data to share in {path}: --exclude '!*' shares all that they \
-                 exclude"
+                "the patterns leave no data to share in {path}: --exclude '!*' drops them all, so \
+                 repeat after it the patterns that you still need"
             ));
         }
         match std::mem::take(&mut share.differs_from_published) {
