@@ -19,6 +19,7 @@ from assignments import graded, warm
 from generated import seeds
 from peerglass.assignment import _failure, layout
 from peerglass.assignment.task import Task
+from peerglass.world import World
 from sizes import sized
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
@@ -79,6 +80,7 @@ class Style(NamedTuple):
     member: str = ""
     gaps: str = ""
     """The searches that may give the correct version a gap, or refuse it."""
+    is_installed: bool = False
 
 
 def marker(name: str, head: str, gaps: str = "check") -> Style:
@@ -127,15 +129,18 @@ STYLES = {
     "print": logged("print(sender)"),
     "log file": logged(f"log = {FILE}.open('a'); print(sender, file=log); log.close()"),
     "log in a list": logged("LOG.append(sender)", head="LOG = []"),
+    "installed package": Style(is_installed=True),
 }
 
 
-def imported(source: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> ModuleType:
+def imported(
+    source: str, folder: Path, monkeypatch: pytest.MonkeyPatch, name: str = "election"
+) -> ModuleType:
     folder.mkdir(parents=True)
-    (folder / "election.py").write_text(source, "utf-8")
-    spec = importlib.util.spec_from_file_location("election", folder / "election.py")
+    (folder / f"{name}.py").write_text(source, "utf-8")
+    spec = importlib.util.spec_from_file_location(name, folder / f"{name}.py")
     assert spec and spec.loader
-    monkeypatch.setitem(sys.modules, "election", module := importlib.util.module_from_spec(spec))
+    monkeypatch.setitem(sys.modules, name, module := importlib.util.module_from_spec(spec))
     monkeypatch.chdir(folder)
     spec.loader.exec_module(module)
     return module
@@ -154,7 +159,8 @@ def test_the_verdict_is_the_true_one_or_a_gap(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     source = ELECTION.format(style=STYLES[name], is_wrong=is_wrong) + SCENARIO
-    lab = imported(source, tmp_path / ("src" if seed % 2 else "site-packages"), monkeypatch).lab
+    folder = "site-packages" if STYLES[name].is_installed or seed % 2 else "src"
+    lab = imported(source, tmp_path / folder, monkeypatch).lab
     try:
         found = lab.check(0) if method == "check" else lab.hunt(runs=60, seed=seed, kinds=[])
     except pg.PeerglassError:
@@ -165,6 +171,38 @@ def test_the_verdict_is_the_true_one_or_a_gap(
         assert lab.recheck(found.save(tmp_path / "case.json")).broken == found.broken
     else:
         assert found.broken is None and (not found or method in STYLES[name].gaps), found
+
+
+MAILBOX = """
+import asyncio, time
+import peerglass as pg
+LAST = {}
+
+class Counts(pg.Protocol):
+    def start(self, cx): self.count = 0
+    def on_command(self, command, cx): self.count += 1
+
+def never_falls(world):
+    for number, peer in enumerate(world.peers):
+        assert peer.state.count >= LAST.get(number, 0)
+        LAST[number] = peer.state.count
+
+lab = pg.Scenario(Counts, peers=2, asks=[pg.ask(0, 1), pg.ask(1, 1)], invariants=[never_falls])
+
+async def lease_expires(world):
+    end = time.monotonic() + 3000
+    await asyncio.sleep(3600)
+    assert time.monotonic() > end
+"""
+
+
+@pytest.mark.parametrize("name", ["inbox", "mailbox"])
+def test_a_file_may_have_the_name_of_a_standard_module(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    module = imported(MAILBOX, tmp_path / "src", monkeypatch, name)
+    assert not module.lab.hunt(runs=20, max_faults=0)
+    assert not World.hunt(module.lease_expires, runs=1, max_faults=0)
 
 
 BANK = """
@@ -327,12 +365,23 @@ def test_a_list_is_no_log_if_an_invariant_of_another_module_reads_it(
 
 @pytest.fixture(scope="module")
 def task(tmp_path_factory: pytest.TempPathFactory) -> Task:
-    folder = layout.new(tmp_path_factory.mktemp("tasks") / "election", "blank")
+    folder = layout.new(tmp_path_factory.mktemp("tasks") / "site-packages/election", "blank")
     (folder / "hidden/test_hidden.py").unlink()
     (folder / "test_open.py").write_text(TESTS, "utf-8")
     for file in ("solution.py", "hidden/reference.py"):
         (folder / file).write_text(ELECTION.format(style=Style(), is_wrong=False), "utf-8")
+    # The sandbox lets a solution import only from the interpreter's folders and from the task.
+    (folder / "voting").mkdir()
+    for is_wrong in (False, True):
+        source = ELECTION.format(style=Style(), is_wrong=is_wrong)
+        (folder / f"voting/version{is_wrong:d}.py").write_text(source, "utf-8")
     return warm(folder)
+
+
+def submission(style: Style, is_wrong: bool) -> str:
+    if style.is_installed:
+        return f"from voting.version{is_wrong:d} import Election"
+    return ELECTION.format(style=style, is_wrong=is_wrong)
 
 
 @pytest.mark.untraced
@@ -341,8 +390,7 @@ def task(tmp_path_factory: pytest.TempPathFactory) -> Task:
 def test_the_grade_is_the_same_or_says_why_not(name: str, task: Task, tmp_path: Path) -> None:
     for test in range(2):
         right, wrong = (
-            graded(task, tmp_path, ELECTION.format(style=STYLES[name], is_wrong=it), test)
-            for it in (False, True)
+            graded(task, tmp_path, submission(STYLES[name], it), test) for it in (False, True)
         )
         assert "two leaders" in wrong.says or _failure.undecided(wrong.cause), wrong.says
         assert not right.says or (STYLES[name].gaps and _failure.undecided(right.cause)), right.says
