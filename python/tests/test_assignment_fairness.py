@@ -266,3 +266,20 @@ class Choker:
 def test_a_propshare_that_explores_slowly_earns_all_points(tmp_path: Path, is_tried: str) -> None:
     (file := tmp_path / "propshare.py").write_text(PROPSHARE.replace("IS_TRIED", is_tried))
     assert [outcome.says for outcome in shipped("choker").grade(file)] == [""] * 6
+
+
+def test_a_teachers_own_test_may_judge_one_swarm_of_the_choker(tmp_path: Path) -> None:
+    folder = layout.new(tmp_path / "choker")
+    (folder / "hidden/test_hidden.py").write_text("""
+from population import cautious, download, require_half
+from solution import Choker
+
+def test_own():
+    require_half(download(Choker, 4 * [cautious], 1, rounds=25))
+""")
+    task = warm(folder)
+    own = [test for test in task.tests() if test.is_hidden]
+    assert task.grade(folder / "hidden/reference.py", own)[0].says == ""
+    assert (
+        "50% are required" in task.grade(folder / "hidden/wrong/rides_almost_free.py", own)[0].says
+    )

@@ -75,7 +75,12 @@ def download(choker: Any, rivals: list[Rival], seed: int = 1, rounds: int = ROUN
     return mean(received[-GRADED_ROUNDS:]) / CAPACITY
 
 
-def require_half(choker: Any, rivals: list[Rival], rounds: int = ROUNDS) -> None:
+def require_half(share: float) -> None:
+    """Checks a result of `download`."""
+    assert share >= 0.5, f"it downloads at {share:.1%} of its capacity: 50% are required"
+
+
+def require_half_on_average(choker: Any, rivals: list[Rival], rounds: int = ROUNDS) -> None:
     """Checks the mean result of `download`."""
     for seed in seeds(1):
         share = 0.0
@@ -83,7 +88,7 @@ def require_half(choker: Any, rivals: list[Rival], rounds: int = ROUNDS) -> None
             share += download(choker, rivals, SWARMS * seed - swarm, rounds) / SWARMS
             if share >= 0.5:  # The remaining swarms can only add to it.
                 break
-        assert share >= 0.5, f"it downloads at {share:.1%} of its capacity: 50% are required"
+        require_half(share)
 
 
 def _swarm(strategies: list[Rival], rounds: int) -> pg.Scenario:

@@ -3,7 +3,7 @@
 import peerglass as pg
 from peerglass.assignment import points
 from peerglass.bittorrent import Neighbour
-from population import CAPACITY, cautious, checked, free_rider, require_half, standard
+from population import CAPACITY, cautious, checked, free_rider, require_half_on_average, standard
 from solution import Choker
 
 
@@ -19,9 +19,9 @@ def test_a_stranger_gets_a_chance() -> None:
 
 @points(2, "Find the neighbours that return what they get, and give them most of the uplink.")
 def test_partners_are_found_among_free_riders() -> None:
-    require_half(Choker, 4 * [cautious] + 10 * [free_rider])
+    require_half_on_average(Choker, 4 * [cautious] + 10 * [free_rider])
 
 
 @points(2, "A standard peer serves the three that give it most: do not spread the uplink thinly.")
 def test_a_mixed_swarm() -> None:
-    require_half(Choker, 2 * [standard] + 3 * [cautious] + 10 * [free_rider])
+    require_half_on_average(Choker, 2 * [standard] + 3 * [cautious] + 10 * [free_rider])

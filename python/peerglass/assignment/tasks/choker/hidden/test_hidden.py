@@ -5,7 +5,7 @@ import random
 import peerglass as pg
 from peerglass.assignment import points, seeds
 from peerglass.bittorrent import Neighbour
-from population import Rival, cautious, checked, free_rider, miser, require_half
+from population import Rival, cautious, checked, free_rider, miser, require_half_on_average
 from solution import Choker
 
 
@@ -38,10 +38,10 @@ def test_random_rounds() -> None:
 
 @points(2, "It matters how much a neighbour gives, and not only whether it does.")
 def test_misers() -> None:
-    require_half(Choker, 4 * [cautious] + 12 * [miser])
+    require_half_on_average(Choker, 4 * [cautious] + 12 * [miser])
 
 
 @points(2, "A neighbour can change: judge it by recent rounds, and keep trying the others.")
 def test_partners_change() -> None:
     rivals = 4 * [changing(cautious, free_rider), changing(free_rider, cautious)] + 3 * [free_rider]
-    require_half(Choker, rivals, rounds=100)
+    require_half_on_average(Choker, rivals, rounds=100)
