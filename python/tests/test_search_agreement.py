@@ -18,6 +18,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from generated import seeds
+from peerglass import net
 from peerglass._search import FAULTS, SIMULATED_FAULTS
 from peerglass.world import World
 from sizes import long_unless, sized
@@ -173,6 +174,107 @@ def test_in_every_engine_only_a_crash_stops_a_peer(kind: str, seed: int) -> None
     for recheck, found in (*results, of_world):
         assert bool(found.broken) == (kind == "crash"), found
         assert not found.broken or recheck(found).broken
+
+
+class Beats(pg.Protocol):
+    """p0 sends numbers to p1, which notes whether one comes twice, or before its predecessor."""
+
+    beats, survives = 3, ("sent", "heard", "symptoms")
+    sent, heard, symptoms = 0, frozenset[int](), frozenset[str]()
+
+    def start(self, cx: pg.Context) -> None:
+        super().start(cx)
+        if cx.me == 0:
+            cx.wake_in(0.2, "beat")
+
+    def on_timer(self, timer: Any, cx: pg.Context) -> None:
+        if timer != "beat":
+            super().on_timer(timer, cx)
+        elif self.sent < self.beats:
+            cx.send(1, self.sent)
+            cx.wake_in(0.2, "beat")
+            self.sent += 1
+
+    def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+        if not isinstance(message, int):
+            super().on_message(sender, message, cx)
+            return
+        if message in self.heard:
+            self.symptoms |= {"twice"}
+        if message and message - 1 not in self.heard:
+            self.symptoms |= {"overtakes"}
+        self.heard |= {message}
+
+
+class SimulatedBeats(Beats, pg.Kademlia):
+    beats, survives = 20, (*Beats.survives, *pg.Kademlia.survives)
+
+
+class UncopiedBeats(Beats):
+    def start(self, cx: pg.Context) -> None:
+        super().start(cx)
+        self.lock = threading.Lock()
+
+
+def lacks(symptom: str) -> Any:
+    return lambda world: symptom not in getattr(world.peers[1].state, "symptoms", ())
+
+
+@pytest.mark.filterwarnings("ignore:.*incomplete")
+@pytest.mark.parametrize("seed", seeds(range(sized(1, 3))))
+@pytest.mark.parametrize("kind", long_unless(lambda kind: kind == "copied", FAULTS))
+def test_a_kind_of_fault_has_the_same_symptom_in_every_engine(kind: str, seed: int) -> None:
+    for symptom in ("twice", "overtakes"):
+        is_expected = (symptom == "twice") == (kind == "copied")
+        lab, uncopied, simulated = (
+            pg.Scenario(it, peers=3, duration=5, invariants=[lacks(symptom)])
+            for it in (Beats, UncopiedBeats, SimulatedBeats)
+        )
+        hunted = lab, uncopied, simulated.but(join={"within": 0})
+        runs = 2000 if is_expected else 10
+        results = [(it, it.hunt(runs=runs, seed=seed, kinds=[kind])) for it in hunted]
+        for scenario, found in [*results, (lab, lab.check(1, kinds=[kind]))]:
+            assert bool(found.broken) == is_expected, found
+            assert not found.broken or scenario.recheck(found).broken
+
+
+async def delivers_promptly(world: World) -> None:
+    async def reads(peer: net.Net) -> None:
+        peer.on("beat")(lambda message: None)
+        await peer.run()
+
+    world.start("b", reads)
+    sender = world.open("a")
+    receiver = world.introduce("a", "b")
+    for number in range(6):
+        began = world.now
+        await (await sender.send(receiver, number, topic="beat")).delivered()
+        assert world.now - began < 0.5, "late"
+
+
+@pytest.mark.parametrize("seed", seeds(range(sized(1, 3))))
+@pytest.mark.parametrize("kind", long_unless(lambda kind: kind == "lost", FAULTS))
+def test_in_a_world_every_kind_but_a_copy_delays_a_message(kind: str, seed: int) -> None:
+    """A `Net` delivers once and in order, so lateness is the only symptom left."""
+    runs = 10 if kind == "copied" else 2000
+    found = World.hunt(delivers_promptly, runs=runs, seed=seed, kinds=[kind])
+    assert ("late" in str(found.broken)) == (kind != "copied") == bool(found), found
+    assert not found or World.recheck(delivers_promptly, found).broken
+
+
+@pytest.mark.parametrize("seed", seeds(range(sized(1, 3))))
+@pytest.mark.parametrize("kind", long_unless(lambda kind: kind == "freeze", SIMULATED_FAULTS))
+def test_only_the_simulated_hunts_take_the_further_kinds(kind: str, seed: int) -> None:
+    # A peer stops if its disk fails, and the attackers of a Sybil attack come and go.
+    is_expected = kind in ("disk", "byzantine")
+    options: dict[str, Any] = {"kinds": [kind], "seed": seed, "runs": 500 if is_expected else 6}
+    for lab in (it.but(invariants=[stays_up]) for it in (RAFT, pg.Scenario(pg.Kademlia, **BRIEF))):
+        found = lab.hunt(**options)
+        assert bool(found.broken) == is_expected, found
+        assert not found.broken or lab.recheck(found).broken
+    for refuses in (generated(seed).hunt, partial(World.hunt, starts_once)):
+        with pytest.raises(pg.PeerglassError, match="only a hunt of a built-in protocol"):
+            refuses(**options)
 
 
 @pytest.mark.parametrize("seed", seeds(range(sized(1, 3))))
