@@ -282,8 +282,8 @@ def _attribute(owner: Any, name: str) -> Place:
 
 def _slots(value: Any) -> list[Place]:
     """Returns the attributes that a user's object keeps in `__slots__`."""
-    owners = [it for it in type(value).__mro__ if "__slots__" in vars(it) and _is_users(it)]
-    members = (pair for owner in owners for pair in vars(owner).items())
+    owners = [it for it in type(value).__mro__ if is_users_module(it.__module__)]
+    members = (pair for it in owners if "__slots__" in vars(it) for pair in vars(it).items())
     return [_attribute(value, name) for name, it in members if isinstance(it, MemberDescriptorType)]
 
 
@@ -314,7 +314,7 @@ def _contents(value: Any) -> Place | None:
             lambda: [value.tobytes()],
             lambda old: setattr(value, "flat", numpy.frombuffer(old[0], value.dtype)),
         )
-    if type(value) in _PLAIN_METACLASSES and _is_users(value):
+    if type(value) in _PLAIN_METACLASSES and is_users_module(value.__module__):
         return place(
             lambda: [it for pair in vars(value).items() if pair[0][:2] != "__" for it in pair],
             lambda old: [setattr(value, name, it) for name, it in pairs(old)],
@@ -328,13 +328,9 @@ def _parts(value: Any) -> list[Any]:
         return gc.get_referents(value)
     owner = value if isinstance(value, FunctionType) else type(value)
     is_plain = type(type(value)) in _PLAIN_METACLASSES and not isinstance(value, type | ModuleType)
-    if isinstance(value, SimpleNamespace) or (is_plain and _is_users(owner)):
+    if isinstance(value, SimpleNamespace) or (is_plain and is_users_module(owner.__module__)):
         return [getattr(value, "__dict__", None)]
     return []
-
-
-def _is_users(code: Any) -> bool:
-    return is_users_module(code.__module__)
 
 
 def _functions(invariant: Any) -> list[FunctionType]:
@@ -342,6 +338,7 @@ def _functions(invariant: Any) -> list[FunctionType]:
     while isinstance(invariant, functools.partial):
         invariant = invariant.func
     code = invariant if inspect.isroutine(invariant) else type(invariant).__call__
-    if not isinstance(first := probes.function_of(code), FunctionType) or not _is_users(first):
-        return []
-    return [it for it in probes.used_by([first]) if isinstance(it, FunctionType)]
+    first = probes.function_of(code)
+    is_users = isinstance(first, FunctionType) and is_users_module(first.__module__)
+    used = probes.used_by([first] if is_users else [])
+    return [it for it in used if isinstance(it, FunctionType)]

@@ -26,6 +26,7 @@ from peerglass._scenario.unreached import codes_of
 from peerglass._search.reach import may_read
 from peerglass._search.result import Result
 from peerglass._search.system_inputs import Owner, watching
+from peerglass._world.frames import is_users_module
 from peerglass.protocol import Protocol
 
 # CPython's flag `Py_TPFLAGS_IMMUTABLETYPE`, which marks built-in classes.
@@ -160,7 +161,7 @@ def may_reach_numpy(protocols: Classes) -> bool:
         if isinstance(owner, FunctionType):
             packages.update(names(owner.__code__, ("IMPORT_NAME",)))
         packages.update(_module_of(it) for it in variables.values() if id(it) not in read)
-    foreign = {it.partition(".")[0] for it in packages} - {"peerglass", *sys.stdlib_module_names}
+    foreign = {it.partition(".")[0] for it in packages if is_users_module(it)}
     return "numpy" in foreign or (bool(foreign) and "numpy" in sys.modules)
 
 
@@ -190,12 +191,10 @@ def outside_inputs(
     variables = _all_variables(protocols)
     functions = [it for it in used_by(_own_classes(protocols)) if isinstance(it, FunctionType)]
     now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
-    for name, value in now.items() - snapshot.items():
-        # A cache may grow, unless handlers keep their state in it.
-        if (result and result.difference and result.probed) or not isinstance(
-            variables[name], _CACHE
-        ):
-            left[name] = value
+    # A cache may grow, unless handlers keep their state in it.
+    is_stateful = result and result.difference and result.probed
+    changed = now.items() - snapshot.items()
+    left.update(it for it in changed if is_stateful or not isinstance(variables[it[0]], _CACHE))
 
     def is_harmless(name: str) -> bool:
         value, own = variables[name], name.rpartition(".")[2]

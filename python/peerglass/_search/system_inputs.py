@@ -88,8 +88,8 @@ def _gap(owner: Owner, value: Any) -> str | None:
     """Returns the gap that `owner` has if it uses `value`."""
     if value is None:
         return None
-    # The grader wraps `os.urandom` and `time.time`.
-    if isinstance(value, FunctionType | staticmethod):
+    # The grader wraps `os.urandom`.
+    if isinstance(value, FunctionType):
         value = inspect.unwrap(value)
     # Built-in methods are equal but not identical, and other values may not compare at all.
     is_method = isinstance(value, BuiltinFunctionType)

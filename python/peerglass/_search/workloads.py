@@ -34,14 +34,13 @@ def plan(scenario: Resolved, request: Request, commands: list[Any]) -> list[Any]
             "shorten `join`"
         )
     commands, asks = [None] * max((number for number, _ in issued), default=0), []
-    first_join = len(commands)
     for number, ask in issued:
         if number == _JOIN:
             commands.append(None)
         index = (number or len(commands)) - 1
         commands[index] = ask.command
         asks.append((index, ask))
-    request.asks, request.joins = asks, len(commands) - first_join
+    request.asks, request.joins = asks, sum(number == _JOIN for number, _ in issued)
     request.keys = [key.to_bytes(32) for _, key in sorted(keys.items())]
     request.plan_seed = scenario.seed(None)
     return commands
