@@ -83,3 +83,13 @@ def test_an_exchange_that_chance_or_a_timer_can_end_is_no_livelock() -> None:
     for lab in (game(Timed), rare, game(Rally, is_done=True)):
         assert not lab.hunt(runs=2, max_faults=0).broken
     assert not game(Timed).recheck(game(Rally).check(0)).broken
+
+
+def test_an_exchange_that_a_deadline_ends_is_no_livelock() -> None:
+    class Limited(Rally):
+        def on_message(self, sender: pg.Peer, ball: str, cx: pg.Context) -> None:
+            self.is_done = cx.now > 5
+            if not self.is_done:
+                cx.send(sender, ball)
+
+    assert not game(Limited).hunt(runs=10, max_faults=0).broken

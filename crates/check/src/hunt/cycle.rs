@@ -52,6 +52,10 @@ impl<S: System> Runner<'_, '_, S> {
         cues: usize,
         rng: &mut Rng,
     ) -> Result<(), Stop<S::Error>> {
+        // Settling delivers in no time, so it cannot tell whether a deadline ends the exchange.
+        if self.world.system.reads_clock() {
+            return Ok(());
+        }
         self.run.has_choice = false;
         if self.deliver_all(rng)? || self.run.has_choice {
             return Ok(());
