@@ -6,13 +6,14 @@ It follows the names that functions use, through the package and one step into t
 from __future__ import annotations
 
 import builtins
-import sys
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from operator import delitem, setitem
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
+
+from peerglass._records.modules import is_standard
 
 _ABSENT = object()
 
@@ -121,8 +122,8 @@ def _is_foreign(value: object) -> bool:
         case _:
             package = _package((value if isinstance(value, type) else type(value)).__module__)
     # A mock is in the standard library, but its behaviour is not.
-    is_standard = package in sys.stdlib_module_names and package != "unittest"
-    return callable(value) and not is_standard and package != "peerglass"
+    is_trusted = package == "peerglass" or (is_standard(package) and package != "unittest")
+    return callable(value) and not is_trusted
 
 
 def _bind(owner: Any, name: str, value: object) -> None:

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 import dis
 import os
-import sys
 import traceback
 from types import FrameType
 from typing import NamedTuple
+
+from peerglass._records.modules import is_standard
 
 _TOOLS = {
     *("pytest", "_pytest", "pytest_timeout", "pluggy", "xdist", "execnet", "coverage"),
     *("IPython", "ipykernel", "jupyter_client", "zmq", "tornado", "debugpy", "_pydevd_bundle"),
 }
 """Like the standard library, these are not under test, and keep the system's clocks and seeds."""
-_STANDARD_LIBRARY = os.path.dirname(traceback.__file__) + os.sep
 _LOOKUPS = ("__getitem__", "__delitem__", "__missing__", "__getattr__")
 
 
@@ -29,11 +29,7 @@ class Signature(NamedTuple):
 def is_system(module: object) -> bool:
     """Returns whether a module's name is of the standard library or a development tool."""
     package = str(module).partition(".")[0]
-    if package not in sys.stdlib_module_names:
-        return package in _TOOLS
-    # The user's `mailbox.py` or `wave.py` hides the standard module of that name.
-    origin = getattr(getattr(sys.modules.get(package), "__spec__", None), "origin", None) or ""
-    return not origin.endswith(".py") or origin.startswith(_STANDARD_LIBRARY + package)
+    return package in _TOOLS or is_standard(package)
 
 
 def is_users(frame: FrameType) -> bool:
