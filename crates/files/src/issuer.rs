@@ -146,7 +146,7 @@ async fn report_uses(mut events: broadcast::Receiver<Event>, reporter: Reporter)
             )),
             Ok(Event::Guessed { number, left }) => reporter.warn(format_args!(
                 "a peer typed {number} with wrong words; the code is closed after {left} \
-                 wrong {} more",
+                 more wrong {}",
                 if left == 1 { "try" } else { "tries" }
             )),
             Ok(Event::Given { number, left, .. }) => reporter.info(match left {

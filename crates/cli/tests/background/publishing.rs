@@ -123,6 +123,11 @@ fn a_mistaken_pattern_is_reported_before_anything_is_published() {
         let misspelt = share(&teacher, &["course", "--exclude", "/keys/"]).fine();
         assert!(misspelt.err.contains("matches nothing"), "{misspelt:#?}");
     }
+    for pasted in ["*.bak\nkey", "!sheet\nkey"] {
+        share(&teacher, &["course", "--exclude", pasted]).fine();
+        share(&teacher, &["course", "--exclude", pasted, "--publish"])
+            .fails(2, &["each of its lines"]);
+    }
     share(&teacher, &["course", "course/sheet"]).fine();
 }
 

@@ -68,11 +68,12 @@ impl Excludes {
                     .warn(format_args!("--exclude matches {}, {NAMED}", name(path)));
             }
         }
-        for pattern in given.iter().filter(|it| !is_negation(it)) {
+        let is_public = options.publish || options.findable || options.listed;
+        for pattern in given.iter().filter(|it| !is_negation(it) || has_lines(it)) {
             let is_known = paths.iter().any(|path| saved.of(path).contains(pattern));
             if (!is_known || is_suspect(pattern)) && !matches_any(paths, pattern)? {
                 // What a known pattern excluded may have been deleted since.
-                let may_fail = !is_known && (options.publish || options.findable || options.listed);
+                let may_fail = is_public && (!is_known || has_lines(pattern));
                 report_unmatched(pattern, may_fail, &dir.reporter)?;
             }
         }
