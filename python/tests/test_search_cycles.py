@@ -92,4 +92,5 @@ def test_an_exchange_that_a_deadline_ends_is_no_livelock() -> None:
             if not self.is_done:
                 cx.send(sender, ball)
 
-    assert not game(Limited).hunt(runs=10, max_faults=0).broken
+    found = game(Limited).hunt(runs=10, max_faults=0)
+    assert not found.broken and not found.decided

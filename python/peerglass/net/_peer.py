@@ -75,7 +75,8 @@ class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
 
         That covers the outbox, the jobs of work queues and publications with `durable=False`, also
         those that other tasks add meanwhile. A message for a contact that is offline waits until it
-        expires. Raises `TimeoutError` after `timeout` seconds; delivery continues.
+        expires. What waits only for the expired members of a messaging group counts as
+        `unconfirmed` instead. Raises `TimeoutError` after `timeout` seconds; delivery continues.
         """
         seconds = _seconds(timeout)
         with suppress(TimeoutError):

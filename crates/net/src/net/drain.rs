@@ -28,7 +28,7 @@ impl Drained {
 impl Net {
     /// Waits until the outbox is empty, workers have finished all jobs, and all transient
     /// publications have arrived or are counted as dropped. That includes what other tasks add
-    /// meanwhile.
+    /// meanwhile. What waits only for a group's expired members counts as `unconfirmed` instead.
     ///
     /// A message for a contact that is offline waits until it expires, so set a limit with
     /// [`Net::timeout`]. Cancelling the call changes nothing.
