@@ -2,13 +2,14 @@
 
 import importlib
 import pickle
+import time
 from pathlib import Path
 from typing import Any
 
 import peerglass as pg
 import pytest
 from peerglass import _moved
-from peerglass.world import WorldWarning
+from peerglass.world import World, WorldWarning
 
 
 def load(name: str) -> Any:
@@ -33,6 +34,15 @@ def test_the_results_of_searches_keep_their_verdicts() -> None:
 def test_exceptions_and_warnings_keep_their_types() -> None:
     assert type(load("error")) is ZeroDivisionError
     assert type(load("warning")) is WorldWarning
+
+
+def test_a_world_keeps_its_clocks_after_a_warning_is_loaded() -> None:
+    async def year() -> str:
+        return time.strftime("%Y")
+
+    load("warning")
+    with World(date="2030-06-01") as world:
+        assert world.run(year()) == "2030"
 
 
 def test_the_peers_of_a_swarm_load() -> None:

@@ -335,7 +335,8 @@ def _patches(_module_count: int) -> list[Patch]:
     """Returns the patches for the modules that are loaded. Each module is read once."""
     patches = list(_FIXED)
     for name, module in list(sys.modules.items()):
-        if type(module) is ModuleType and not is_system(name) and name != __name__:
+        # This module keeps the real functions, also under its name in earlier pickles.
+        if type(module) is ModuleType and not is_system(name) and vars(module) is not globals():
             if name not in _by_module or _by_module[name][0] is not module:
                 _by_module[name] = module, list(_ALIASES.in_module(vars(module)))
             patches += _by_module[name][1]
