@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import _thread
+import gc
 import itertools
 import pickle
 import traceback
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import peerglass as pg
@@ -466,3 +468,17 @@ def test_an_invariant_that_waits_for_a_time_is_checked_although_nothing_changes(
 
     with pytest.raises(pg.InvariantViolated, match="it is late"):
         RAFT.but(laws=[late], faults=[pg.crash(*range(5), at=2)]).simulate()
+
+
+@pytest.mark.filterwarnings("error::pytest.PytestUnraisableExceptionWarning")
+def test_any_thread_can_collect_a_simulation_in_progress() -> None:
+    def abandon() -> list[pg.Simulation]:
+        simulation = RAFT.start()
+        simulation.step()
+        return [simulation]
+
+    held = abandon()
+    with ThreadPoolExecutor(1) as other:
+        other.submit(lambda: (held.clear(), gc.collect())).result()
+    # The next simulation frees what the other thread has left.
+    abandon()

@@ -77,7 +77,6 @@ mod stepping;
 mod subject;
 mod table;
 mod text;
-#[cfg(feature = "net")]
 mod thread_bound;
 mod topology;
 mod violation;

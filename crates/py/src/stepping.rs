@@ -39,6 +39,7 @@ use crate::replay::{Replay, selection};
 use crate::scenario_file::ScenarioFile;
 use crate::simulate::{self, RecordedRun, SIGNAL_INTERVAL};
 use crate::subject::ASK;
+use crate::thread_bound::ThreadBound;
 use crate::violation::Violated;
 use intercept::Hook;
 use observer::{Observed, Observer};
@@ -47,11 +48,11 @@ pub(crate) use rows::LiveRows;
 
 /// A simulation in progress. What an interceptor may read is kept apart from `run`, which is
 /// borrowed while it runs.
-#[pyclass(frozen, unsendable, module = "peerglass._native")]
+#[pyclass(frozen, module = "peerglass._native")]
 pub(crate) struct Stepper {
     /// `None` once it is finished.
-    run: RefCell<Option<RecordedRun>>,
-    observed: Rc<RefCell<Observed>>,
+    run: ThreadBound<RefCell<Option<RecordedRun>>>,
+    observed: ThreadBound<Rc<RefCell<Observed>>>,
     hook: Arc<Hook>,
     codec: Option<Arc<dyn AnyCodec>>,
     class: Option<Arc<Class>>,
@@ -59,7 +60,7 @@ pub(crate) struct Stepper {
     header: RunHeader,
     /// Outlives `run`, which a violation finishes.
     violation: ViolationRecord,
-    steps: Cell<u64>,
+    steps: ThreadBound<Cell<u64>>,
     #[pyo3(get)]
     seed: u64,
     /// In nanoseconds.
@@ -111,14 +112,14 @@ impl Stepper {
         controls.intercept(Arc::clone(&hook).interceptor(codec.clone()));
         Ok(Self {
             violation: run.violation.clone(),
-            run: RefCell::new(Some(run)),
-            observed,
+            run: ThreadBound::new(RefCell::new(Some(run))),
+            observed: ThreadBound::new(observed),
             hook,
             codec,
             class,
             _registered: registered,
             header,
-            steps: Cell::new(0),
+            steps: ThreadBound::new(Cell::new(0)),
             seed,
             duration: (Time::ZERO + end.0).as_nanos(),
         })

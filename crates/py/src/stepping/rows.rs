@@ -5,12 +5,13 @@ use pyo3::prelude::*;
 
 use super::Stepper;
 use crate::error::raise;
+use crate::thread_bound::ThreadBound;
 
 /// A replay builder that reads each record of a simulation once.
-#[pyclass(unsendable, module = "peerglass._native")]
+#[pyclass(module = "peerglass._native")]
 pub(crate) struct LiveRows {
     stepper: Py<Stepper>,
-    rows: replay::LiveRows,
+    rows: ThreadBound<replay::LiveRows>,
     /// The number of records that `rows` has read.
     read: usize,
 }
@@ -24,7 +25,7 @@ impl LiveRows {
         rows.take();
         Self {
             stepper: stepper.unbind(),
-            rows,
+            rows: ThreadBound::new(rows),
             read: 0,
         }
     }
