@@ -93,4 +93,4 @@ def test_an_exchange_that_a_deadline_ends_is_no_livelock() -> None:
                 cx.send(sender, ball)
 
     found = game(Limited).hunt(runs=10, max_faults=0)
-    assert not found.broken and not found.decided
+    assert not found.broken and found.gaps
