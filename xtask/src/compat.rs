@@ -57,8 +57,14 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     println!("== the public API since {RELEASED}");
     let libraries = rustdoc::libraries()?;
     let moves = moved::find(&libraries)?;
-    problems.extend(breaks::check(&libraries, &moves, &exceptions.false_alarm)?);
-    problems.extend(closed::check(&libraries, &moves, &exceptions.closed)?);
+    // Each of the two keeps one core busy for over a minute.
+    let (breaks, closed) = std::thread::scope(|scope| {
+        let closed = scope.spawn(|| closed::check(&libraries, &moves, &exceptions.closed));
+        let breaks = breaks::check(&libraries, &moves, &exceptions.false_alarm);
+        (breaks, closed.join())
+    });
+    problems.extend(breaks?);
+    problems.extend(closed.map_err(|_| "the search for closed types has panicked")??);
     println!(
         "== programs written against {}",
         programs::RELEASES.join(", ")

@@ -37,6 +37,10 @@ pub(super) fn find(libraries: &[Library]) -> Result<Vec<Move<'_>>, Failure> {
     let (new, released): (Vec<_>, Vec<_>) =
         libraries.iter().partition(|one| one.released.is_none());
     let mut moves = Vec::new();
+    // Parsing all libraries takes 40 s, and most versions add none.
+    if new.is_empty() {
+        return Ok(moves);
+    }
     for from in released {
         let api = parse(&from.current)?;
         let targets = new.iter().filter(|to| reexports_all(&api, &to.name));
