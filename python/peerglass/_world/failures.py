@@ -95,7 +95,7 @@ class Failures:
         """Handles an exception that was never retrieved."""
         unknown = _Origin(-1, test, self._loop.time(), turn, is_of_stopped_peer(error))
         origin = _origin(future) or unknown
-        if _is_excused(error, origin):
+        if all(_is_excused(it, origin) for it in leaves(error)):
             return
         # A future that is freed later may owe that to the garbage collector, which has no seed.
         if turn <= origin.turn + 1:
@@ -162,8 +162,6 @@ def is_of_stopped_peer(error: BaseException | None) -> bool:
 
 
 def _is_excused(error: BaseException, origin: _Origin) -> bool:
-    if isinstance(error, BaseExceptionGroup):
-        return all(_is_excused(it, origin) for it in error.exceptions)
     # asyncio has raised these two out of the run.
     if isinstance(error, KeyboardInterrupt | SystemExit) or _is_cut_short(error, origin):
         return True

@@ -55,15 +55,6 @@ class Outcome:
         lines = (it for it in self.injector.points if it.function)
         return {f"line {it.number} of {it.function}" if it.number else it.function for it in lines}
 
-    def finding(self) -> Finding | None:
-        if self.error is None:
-            return None
-        path = [
-            {"time": time, "kind": it.kind, "targets": it.targets, "lasting": it.lasting}
-            for it, time, _ in self.injector.injected
-        ]
-        return Finding(_summary(self.error), raised=self.error, path=path)
-
 
 class WorldFound:
     """The result of `World.hunt` or `World.recheck`. `assert not found` is a test.
@@ -81,32 +72,29 @@ class WorldFound:
         gaps: list[str],
         excused: Iterable[Signature] = (),
     ) -> None:
-        finding = failed and failed.finding()
-        result = _result(finding, runs, faults, gaps)
-        self._failed, self._verdict = failed, result.verdict
+        self._failed = failed
         self._excused = sorted(it.kind.__name__ + (it.line and f" at {it.line}") for it in excused)
-        self.error: BaseException | None = finding and finding.raised
+        self.error: BaseException | None = failed and failed.error
         """The exception that has failed the test, with its traceback."""
-        self.broken: str | None = finding and finding.says
+        self.broken: str | None = None if self.error is None else _summary(self.error)
         """That exception in words, or `None` if every run has passed."""
         self.seed: int | None = failed and failed.plan.seed
         """The seed of the failing world."""
-        self.path: list[dict[str, Any]] = finding.path if finding else []
+        self.path: list[dict[str, Any]] = [
+            {"time": time, "kind": it.kind, "targets": it.targets, "lasting": it.lasting}
+            for it, time, _ in (failed.injector.injected if failed else ())
+        ]
         """The faults of the failing run, each with its `time`, `kind`, `targets` and `lasting`."""
-        self.runs: int = result.runs
+        self.runs: int = runs
         """The number of runs, without those of shrinking."""
-        self.faults: dict[str, int] = dict(result.injected)
+        self.faults: dict[str, int] = dict(faults)
         """How many faults of each chosen kind the search has injected, in all of its runs."""
-        self.gaps: tuple[str, ...] = tuple(result.gaps)
+        self.gaps: tuple[str, ...] = tuple(gaps)
         """Why the result cannot be relied on, one sentence per reason."""
 
     def __bool__(self) -> bool:
-        return self._verdict is not Verdict.PASSED
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        # The pickles of 0.1.4 have no verdict, and none has a failure.
-        self._verdict = _result(None, state["runs"], state["faults"], state["gaps"]).verdict
-        vars(self).update(state)
+        finding = Finding(self.broken, self.error) if self.broken else None
+        return Result(_search.Request("hunt"), finding, self.gaps).verdict is not Verdict.PASSED
 
     def __str__(self) -> str:
         faults = ", ".join(f"{count:,} {kind}" for kind, count in self.faults.items()) or "none"
@@ -148,13 +136,6 @@ class WorldFound:
         if self._failed is None:
             raise PeerglassError("there is no counterexample: no run has failed")
         return self._failed
-
-
-def _result(
-    finding: Finding | None, runs: int, faults: Mapping[str, int], gaps: list[str]
-) -> Result:
-    request = _search.Request("hunt", kinds=list(faults))
-    return Result(request, finding, gaps, runs=runs, injected=faults)
 
 
 def _summary(error: BaseException) -> str:

@@ -252,7 +252,7 @@ class Choices:
     _crashes: Counter[Line] = field(default_factory=Counter)
 
     def check_names(self, world: World) -> None:
-        started = _started(world)
+        started = [name for name, application in world._applications.items() if application]
         for name in self.may_crash or ():
             if name not in started:
                 raise PeerglassError(
@@ -302,10 +302,6 @@ def _ends_search(error: BaseException) -> bool:
     )
     kinds = (KeyboardInterrupt, *(it.Exception for it in outcomes))
     return isinstance(error, kinds) or "pytest_timeout" in modules
-
-
-def _started(world: World) -> list[str]:
-    return [name for name, application in world._applications.items() if application]
 
 
 def _lines(run: Outcome, peers: Collection[str | None]) -> dict[Line, list[Point]]:
