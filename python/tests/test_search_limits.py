@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import itertools
 import re
+import sys
 from typing import Any
 
 import peerglass as pg
 import pytest
+from peerglass._search import probes
 from sizes import long_unless
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
@@ -258,3 +260,16 @@ def test_a_numbered_token_fails_no_test_without_a_duration() -> None:
     saved = lab.but(invariants=[lambda world: not world.peers[0].state.is_asked]).check(0)
     fixed = lab.but(invariants=[lambda world: True])
     assert not fixed.hunt(runs=1, kinds=[]) and not fixed.recheck(saved)
+
+
+def test_reversing_sets_makes_no_call_for_each_item_of_a_large_state() -> None:
+    peer, calls, earlier = Detour(), itertools.count(), sys.getprofile()
+    rows = [{"key": (pg.Peer(number), "value")} for number in range(5000)]
+    vars(peer).update(rows=rows, deep=[[[[[{"voters": {1, 2}}]]]]])
+    sys.setprofile(lambda *_: next(calls))
+    try:
+        probes.reverse_sets(peer)
+    finally:
+        sys.setprofile(earlier)
+    assert next(calls) < 1000
+    assert [*vars(peer)["deep"][0][0][0][0][0]["voters"]] == [2, 1]

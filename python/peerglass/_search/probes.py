@@ -11,6 +11,7 @@ import dis
 import functools
 import gc
 import itertools
+import operator
 import pickle
 import random
 import sys
@@ -21,7 +22,7 @@ from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleT
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from peerglass._native import Context
+from peerglass._native import Context, Peer
 from peerglass._scenario.unreached import codes_of
 from peerglass._search.reach import may_read
 from peerglass._search.result import Result
@@ -31,6 +32,8 @@ from peerglass.protocol import Protocol
 
 # CPython's flag `Py_TPFLAGS_IMMUTABLETYPE`, which marks built-in classes.
 _IMMUTABLE_TYPE = 1 << 8
+_PLAIN = {type(None), bool, int, float, str, bytes, Peer, tuple, list, dict}
+_PLAIN_DEPTH = 4
 _CACHE = type(functools.cache(len))
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
@@ -68,6 +71,8 @@ def _convert(value: Any, old: type, new: type, seen: set[int]) -> Any:
     """Returns `value` with each container of type `old` in it replaced, in place if possible."""
     if type(value) is old:
         return new(value)
+    if _is_plain(value):
+        return value
     if type(value) is tuple:
         return tuple(_convert(item, old, new, seen) for item in value)
     if isinstance(value, dict | list | deque) and id(value) not in seen:
@@ -79,6 +84,17 @@ def _convert(value: Any, old: type, new: type, seen: set[int]) -> Any:
     elif _keeps_attributes(value):
         _convert(vars(value), old, new, seen)
     return value
+
+
+def _is_plain(value: Any) -> bool:
+    """Returns whether `value` is shallow data without a set. It runs no Python code per item."""
+    level = [value]
+    for _ in range(_PLAIN_DEPTH):
+        if not _PLAIN.issuperset(map(type, level)):
+            return False
+        # A `Peer` refers to its class.
+        level = [*filter(functools.partial(operator.is_not, Peer), gc.get_referents(*level))]
+    return not level
 
 
 def _keeps_attributes(value: Any) -> bool:

@@ -194,6 +194,6 @@ def _sorted(value: Any, depth: int) -> str:
     # The text of one part may contain that of a shorter one.
     for part in sorted(parts, key=lambda it: -len(repr(it))):
         # Following references that are not printed, as in a cycle, would take exponential time.
-        if (printed := repr(part)) in text:
+        if "{" in (printed := repr(part)) and printed in text:
             text = text.replace(printed, _sorted(part, depth - 1))
     return text
