@@ -260,19 +260,21 @@ fn shortlist(step: &Row) -> Option<String> {
     if peers.len() != states.len() || peers.len() > MAX_LISTED {
         return None;
     }
-    let entry = |(peer, state)| {
-        let word = match state {
-            'h' => "unasked",
-            'w' => "asked",
-            's' => "slow",
-            'a' => "answered",
-            'f' => "failed",
-            _ => return None,
-        };
-        Some(format!("{} {word}", short(peer)))
-    };
+    let entry = |(peer, state)| Some(format!("{} {}", short(peer), candidate_state(state)?));
     let entries: Option<Vec<_>> = peers.iter().zip(states.chars()).map(entry).collect();
     Some(entries?.join(", "))
+}
+
+/// Returns the word for the state that has this letter in a lookup's field `states`.
+pub(crate) fn candidate_state(letter: char) -> Option<&'static str> {
+    Some(match letter {
+        'h' => "unasked",
+        'w' => "asked",
+        's' => "slow",
+        'a' => "answered",
+        'f' => "failed",
+        _ => return None,
+    })
 }
 
 fn short(value: &Value) -> String {

@@ -30,7 +30,7 @@ use crate::{Row, sentence};
 const LEGEND: &str = "
 key: the shortlist holds the closest known peers, in order of distance
   unasked  known, but not queried yet
-  waiting  queried, and has not answered yet
+  asked    queried, and has not answered yet
   slow     so late that other peers are queried meanwhile
   failed   did not answer
   new      entered the shortlist, at the position in brackets
@@ -200,14 +200,7 @@ fn peers(row: &Row, field: &str) -> Option<Vec<Peer>> {
 
 /// Returns the name of a candidate's state, given its letter in a shortlist.
 fn state_name(letter: char) -> &'static str {
-    match letter {
-        'h' => "unasked",
-        'w' => "waiting",
-        's' => "slow",
-        'a' => "answered",
-        'f' => "failed",
-        _ => "?",
-    }
+    sentence::candidate_state(letter).unwrap_or("?")
 }
 
 #[cfg(test)]

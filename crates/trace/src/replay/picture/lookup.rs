@@ -7,24 +7,33 @@ use super::svg::{Font, Pen, Point, Svg, distance, towards};
 use crate::colours::{BAD, DATA, FAINT, INK, MUTED, NEUTRAL, light};
 use crate::replay::model::{Layout, Replay, begun};
 use crate::replay::tables::{Cursor, Operation, Progress, Row};
+use crate::sentence::candidate_state;
 
 const MAX_SHORTLIST: usize = 30;
 const MAX_HOPS: usize = 16;
 const MAX_REQUESTS: usize = 100;
 
-/// The letter of each state of a candidate, its meaning and its colour.
-pub(super) const STATES: [(char, &str, &str); 5] = [
-    ('h', "heard of", NEUTRAL),
-    ('w', "waiting", light(1)),
-    ('s', "slow", light(3)),
-    ('a', "answered", light(2)),
-    ('f', "failed", "#f2a49e"),
+/// The letter and the colour of each state of a candidate.
+const STATES: [(char, &str); 5] = [
+    ('h', NEUTRAL),
+    ('w', light(1)),
+    ('s', light(3)),
+    ('a', light(2)),
+    ('f', "#f2a49e"),
 ];
 
 /// Returns the colour of the state that has this letter in `STATES`.
 pub(super) fn colour_of(letter: char) -> &'static str {
-    let state = STATES.iter().find(|(known, ..)| *known == letter);
-    state.map_or(NEUTRAL, |&(.., colour)| colour)
+    let state = STATES.iter().find(|(known, _)| *known == letter);
+    state.map_or(NEUTRAL, |&(_, colour)| colour)
+}
+
+/// Returns the colour and the label of each state, for a legend.
+pub(super) fn states() -> impl Iterator<Item = (&'static str, String)> {
+    let label = |letter| Some(format!("{letter}: {}", candidate_state(letter)?));
+    STATES
+        .into_iter()
+        .filter_map(move |(letter, colour)| Some((colour, label(letter)?)))
 }
 
 pub(super) struct Lookup<'a> {
@@ -218,14 +227,8 @@ impl<'a> Lookup<'a> {
                 colour,
             );
         }
-        for (place, (letter, meaning, colour)) in STATES.into_iter().enumerate() {
-            chip(
-                place,
-                81.0,
-                bottom + 6.0,
-                &format!("{letter}: {meaning}"),
-                colour,
-            );
+        for (place, (colour, label)) in states().enumerate() {
+            chip(place, 81.0, bottom + 6.0, &label, colour);
         }
         panel.y = bottom + 25.0;
     }

@@ -2,7 +2,7 @@
 //! *marks*: shapes whose coordinates run from 0 to 1.
 
 use super::frame::{TOP, WIDTH};
-use super::lookup::{STATES, colour_of};
+use super::lookup::{colour_of, states};
 use super::scene::Scene;
 use super::svg::{Font, Pen, Point, Svg};
 use crate::colours::{BAD, DATA, FAINT, INK, MUTED};
@@ -107,6 +107,6 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         ),
         (None, "red cross: down".to_owned()),
     ];
-    legend.extend(STATES.map(|(letter, word, colour)| (Some(colour), format!("{letter}: {word}"))));
+    legend.extend(states().map(|(colour, label)| (Some(colour), label)));
     svg.legend(legend, TOP + height + 32.0)
 }
