@@ -242,7 +242,7 @@ impl Serialize for Staging<'_> {
         map.serialize_entry("suggestion", &replay.suggestion())?;
         all.table(&mut map, &replay.places())?;
         all.table(&mut map, &replay.xor_trees())?;
-        all.table(&mut map, &replay.story())?;
+        all.table(&mut map, &replay.story(None))?;
         map.end()
     }
 }

@@ -75,20 +75,20 @@ fn header(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     );
     // Without an author's caption, use a swarm's peer counts (`role_counts`), or else a generated
     // caption (`story`).
-    let story = replay.story();
+    let drawn = scene
+        .lookup
+        .as_ref()
+        .and(replay.lookup_at(scene.frame.cursor));
+    let story = replay.story(drawn.as_ref());
     let is_single_operation = replay.operations.len() == 1;
     let mut sentence = story.iter().filter(|it| it.is_active(scene.frame.cursor));
     let sentence = sentence
         .rfind(|it| it.operation.is_none() || is_single_operation)
         .map(|it| &it.text);
-    let retold = sentence
-        .filter(|_| scene.lookup.is_some())
-        .and_then(|it| replay.retold(it, scene.frame.cursor));
     let caption = scene.frame.captions.last().map(|it| &it.text);
     let role_counts = scene.frame.role_counts();
     caption
         .or(role_counts.as_ref())
-        .or(retold.as_ref())
         .or(sentence)
         .map_or(TOP, |caption| {
             let font = Font::new(17.0).within(WIDTH - 80.0);

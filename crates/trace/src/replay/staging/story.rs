@@ -74,30 +74,18 @@ impl Replay {
         })
     }
 
-    pub(crate) fn story(&self) -> Vec<Row<Sentence>> {
+    /// The story of a run follows one lookup, whereas a frame draws whichever is running. If that
+    /// is `drawn`, the story tells of it instead.
+    pub(crate) fn story(&self, drawn: Option<&Lookup<'_>>) -> Vec<Row<Sentence>> {
         if self.suggestion().is_none() {
             return Vec::new();
         }
         let lookups = self.featured_lookups();
-        let mut rows = self.sentences(None, self.narrate_run(lookups.first()));
+        let mut rows = self.sentences(None, self.narrate_run(lookups.first(), drawn));
         for lookup in &lookups {
             rows.extend(self.sentences(Some(&lookup.operation.name), self.narrate_lookup(lookup)));
         }
         table(rows)
-    }
-
-    /// The story of a run follows one lookup, whereas a frame draws whichever is running. If
-    /// `caption` tells of another lookup than the frame at `cursor`, returns it for the drawn one.
-    pub(crate) fn retold(&self, caption: &str, cursor: Cursor) -> Option<String> {
-        let told = self.featured_lookups().into_iter().next()?;
-        let drawn = self.lookup_at(cursor)?;
-        if std::ptr::eq(told.operation, drawn.operation) {
-            return None;
-        }
-        let sentences = [Some(beginning(&told)), ending(&told)];
-        let mut sentences = sentences.into_iter().flatten().map(|(_, text)| text);
-        let old = sentences.find(|it| caption.contains(it.as_str()))?;
-        Some(caption.replace(old.as_str(), &beginning(&drawn).1))
     }
 
     /// Joins the texts of one instant into one caption, which is shown until the next.
@@ -117,7 +105,11 @@ impl Replay {
         }))
     }
 
-    fn narrate_run(&self, lookup: Option<&Lookup<'_>>) -> Vec<(f64, String)> {
+    fn narrate_run(
+        &self,
+        lookup: Option<&Lookup<'_>>,
+        drawn: Option<&Lookup<'_>>,
+    ) -> Vec<(f64, String)> {
         let late = self.faults.iter().filter(|it| it.kind == "unstarted");
         let started = late.filter_map(|it| it.end).fold(self.start, f64::max);
         let mut texts = self.narrate_swarm();
@@ -134,11 +126,11 @@ impl Replay {
             }
         }
         if let Some(lookup) = lookup.filter(|_| self.transfers().next().is_none()) {
-            texts.extend(
-                [Some(beginning(lookup)), ending(lookup)]
-                    .into_iter()
-                    .flatten(),
-            );
+            let other = drawn.filter(|it| !std::ptr::eq(it.operation, lookup.operation));
+            let told = [Some(beginning(lookup)), ending(lookup)];
+            for (time, text) in told.into_iter().flatten() {
+                texts.push((time, other.map_or(text, |it| beginning(it).1)));
+            }
         }
         let faults = self.faults.iter().filter(|it| !it.planned);
         let faults = Vec::from_iter(faults.filter(|it| it.start >= self.start));
