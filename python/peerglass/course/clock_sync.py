@@ -73,7 +73,8 @@ class Clock(pg.Protocol):
     def show(self, show: pg.Show) -> None:
         show.role("role", self.role)
         show.value("correction", f"{self.correction:+.3f} s")
-        show.value("error bound", "" if self.bound is None else f"{self.bound:.3f} s")
+        if self.bound is not None:
+            show.value("error bound", f"{self.bound:.3f} s")
         show.message_label(Request, "time? #{attempt}")
         show.message_label(Reply, "{time} #{attempt}")
         if self.asks:

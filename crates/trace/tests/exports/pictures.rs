@@ -5,6 +5,7 @@ use std::process::Command;
 
 use peerglass_core::{Key, Peer, Value};
 use peerglass_trace::Row;
+use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::{Builder, COUNTEREXAMPLE, Cursor, LAW_BROKEN, Replay, Selection};
 use test_support::outside;
 
@@ -325,6 +326,16 @@ fn a_frame_keeps_gaps_in_cells_and_marks_an_altered_message() {
     let sent = run.send(1, [0, 1], "PING");
     run.add(1, 0, Some(sent), "fault", "altered").why = Some("PING: is false".to_owned());
     let expected = ["1", "2", "3", "long label", "p0 → p1 PING (altered) n=7"];
+    assert_says(&frame(&run.0, 0.001), &expected);
+}
+
+#[test]
+fn a_frame_does_not_call_a_delayed_message_altered() {
+    let mut run = Run::of(2);
+    let sent = run.send(1, [0, 1], "PING");
+    let why = "PING to p1 is delayed by 50ms".to_owned();
+    run.add(1, 0, Some(sent), "fault", "intercepted").why = Some(why);
+    let expected = ["p0 → p1 PING (delayed) n=7", "◇ around a message: delayed"];
     assert_says(&frame(&run.0, 0.001), &expected);
 }
 

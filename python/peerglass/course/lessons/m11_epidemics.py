@@ -103,7 +103,7 @@ MODULE = Module(
     bugs=[
         Bug(
             "forward-once",
-            "a peer forwards the rumour once, to two others, so only 79.7 % learn it",
+            "a peer forwards the rumour once, to two others, so only about 80 % learn it",
             change={"epidemic.mode": "infect-and-die", "title": "A rumour is forwarded once"},
             search=Hunt(push, seeds=1, view=view),
         )

@@ -38,7 +38,7 @@ def available(run: pg.Run) -> None:
     """Every honest peer that asks for the file gets it."""
     for content in run.summary["contents"]:
         whole, fetchers = content["whole"], content["fetchers"]
-        assert whole == fetchers, f"only {whole} of {fetchers} peers get the file"
+        assert whole == fetchers, f"{fetchers - whole} of {fetchers} peers do not get the file"
 
 
 def sybil(peers: int = 24, attackers: int = 12, k: int = 8, chosen: bool = False) -> pg.Scenario:

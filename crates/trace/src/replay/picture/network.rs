@@ -80,12 +80,11 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     let types = distinct(scene.messages.iter().map(|message| message.r#type.as_str()));
     let types = types.into_iter().take(8);
     legend.extend(types.map(|name| (Some(scene.palette.message(name)), name.to_owned())));
-    if scene
-        .messages
-        .iter()
-        .any(|row| scene.altered.contains(&row.record) && !scene.is_lost(row))
-    {
-        legend.push((None, "◇ around a message: altered".to_owned()));
+    let in_flight = scene.messages.iter().filter(|row| !scene.is_lost(row));
+    let actions = distinct(in_flight.filter_map(|row| scene.tampered.get(&row.record).copied()));
+    if !actions.is_empty() {
+        let actions = actions.join(" or ");
+        legend.push((None, format!("◇ around a message: {actions}")));
     }
     svg.legend(legend, scene.centre.1 + scene.reach + 72.0)
 }
@@ -288,7 +287,7 @@ fn draw_message(
     let at = between(from, to, fraction.clamp(0.12, 0.95));
     svg.line(&[from, at], trail);
     label(at, svg);
-    if scene.altered.contains(&message.record) {
+    if scene.tampered.contains_key(&message.record) {
         diamond(at, if is_busy { 2.5 } else { 6.0 }, svg);
     }
     svg.circle(at, if is_busy { 2.5 } else { 6.0 }, colour, Pen::NONE);

@@ -223,7 +223,7 @@ fn messages(scene: &Scene<'_>, panel: &mut Panel<'_>) {
         let fate = match message.fate {
             Fate::Dropped if scene.is_lost(message) => format!(" ({})", scene.replay.loss(message)),
             Fate::Dropped => " (will be lost)".to_owned(),
-            _ if scene.altered.contains(&message.record) => " (altered)".to_owned(),
+            _ if let Some(action) = scene.tampered.get(&message.record) => format!(" ({action})"),
             _ if message.duplicate => " (duplicate)".to_owned(),
             _ => String::new(),
         };

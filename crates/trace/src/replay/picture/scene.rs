@@ -1,6 +1,6 @@
 //! [`Scene`]: a frame arranged by peer, with everything placed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::Palette;
 use super::frame::TOP;
@@ -61,8 +61,8 @@ pub(super) struct Scene<'a> {
     /// The messages in flight and those just lost: during a lookup only its own, and none if they
     /// would hide transfers.
     pub(super) messages: Vec<&'a Row<Message>>,
-    /// The records of the messages that a Byzantine peer or an interceptor has changed.
-    pub(super) altered: BTreeSet<u64>,
+    /// What a Byzantine peer or an interceptor has done to a message, by the message's record.
+    pub(super) tampered: BTreeMap<u64, &'static str>,
     pub(super) lookup: Option<Lookup<'a>>,
 }
 
@@ -104,7 +104,9 @@ impl<'a> Scene<'a> {
             places: replay.places_among(&frame.drawings),
             centre,
             reach,
-            altered: faults.filter_map(|note| note.cause).collect(),
+            tampered: faults
+                .filter_map(|note| Some((note.cause?, note.action.unwrap_or("altered"))))
+                .collect(),
             palette: Palette::of(replay),
             radius: 0.0,
             frame,
