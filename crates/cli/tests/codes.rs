@@ -76,7 +76,8 @@ fn guessing_closes_the_code_and_the_ticket_still_works() {
     }
     sharer.err("share again for a new one");
     let right = ["get", code, "--yes", "--patience", "3"];
-    run(&there, &address, &right).fails(3, &["nobody has a code", "--anywhere"]);
+    let advice = ["nobody has a code", "--anywhere", "`share --tickets`"];
+    run(&there, &address, &right).fails(3, &advice);
     run(
         &there,
         &address,

@@ -14,7 +14,10 @@ pub(crate) async fn explain_not_found(node: &Node) -> String {
         Some(Ok(())) => {
             format!("{elsewhere}; {}", sender_firewall_hint())
         }
-        None => elsewhere.to_owned(),
+        None => format!(
+            "this machine searches no LAN, because it is offline or mDNS is off: use the ticket \
+             that `share --tickets` shows; {elsewhere}"
+        ),
     }
 }
 
