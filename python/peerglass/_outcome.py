@@ -23,13 +23,16 @@ class Violation(NamedTuple):
     """The report of a violated invariant, and the parts of it that a headline needs."""
 
     text: str
+    brief: str
+    """`text` as the course shows it. Released programs match on what this leaves out."""
     invariant: str
     found: str
     """What was observed: for a Python function, the message of its assertion."""
 
     @classmethod
     def of_function(cls, name: str, message: str) -> Violation:
-        return cls(f"the invariant `{name}` is violated: {message}", name, message)
+        text = f"the invariant `{name}` is violated: {message}"
+        return cls(text, text, name, message)
 
     def __str__(self) -> str:
         return self.text

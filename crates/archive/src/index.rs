@@ -40,8 +40,7 @@ impl Run {
     /// # Errors
     ///
     /// When records cannot be read or computed.
-    #[doc(hidden)]
-    pub fn with_index<T>(
+    pub(crate) fn with_index<T>(
         &self,
         read: impl FnOnce(&dyn Indexed) -> Option<T>,
     ) -> Result<Option<T>, ReadError> {

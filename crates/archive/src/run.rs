@@ -127,9 +127,8 @@ impl Run {
     }
 
     /// Returns the number of records, unless some have yet to be computed.
-    #[doc(hidden)]
     #[must_use]
-    pub fn known_len(&self) -> Option<u64> {
+    pub(crate) fn known_len(&self) -> Option<u64> {
         let computed = self.computed.as_ref();
         computed.map_or(Some(self.rows), |it| it.known_len())
     }

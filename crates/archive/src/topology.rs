@@ -21,8 +21,7 @@ impl Recorded {
     /// # Errors
     ///
     /// When the records cannot be read.
-    #[doc(hidden)]
-    pub fn topology(
+    pub(crate) fn topology(
         &self,
         at: Option<Time>,
         mut topology: Topology,

@@ -24,6 +24,7 @@ mod zone;
 
 use std::collections::VecDeque;
 
+use peerglass_core::internal::ShowExt;
 use peerglass_core::{Cx, Describe, Message, Peer, Protocol, Show, Value};
 use peerglass_lab::units::Span;
 use serde::Deserialize;

@@ -22,6 +22,7 @@ mod subject;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use peerglass_core::internal::ShowExt;
 use peerglass_core::{Cx, Describe, Message, Peer, Protocol, Show};
 use peerglass_lab::units::{Frequency, Share};
 use serde::Deserialize;

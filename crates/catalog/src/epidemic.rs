@@ -20,6 +20,7 @@ mod subject;
 
 use std::time::Duration;
 
+use peerglass_core::internal::ShowExt;
 use peerglass_core::{Cx, Describe, Message, Peer, Protocol, Show};
 use peerglass_lab::units::Span;
 use serde::Deserialize;

@@ -24,6 +24,7 @@ mod tree;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use peerglass_core::internal::ShowExt;
 use peerglass_core::{Cx, Describe, Message, Peer, Protocol, Show};
 use peerglass_lab::units::{Share, Span};
 use serde::Deserialize;

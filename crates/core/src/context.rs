@@ -163,16 +163,14 @@ impl<'a, P: Protocol> Cx<'a, P> {
     }
 
     /// Forwards [`Sink::watches_step`], for a sink that wraps this context.
-    #[doc(hidden)]
-    pub fn watches_step(&mut self, operation: Operation) -> bool {
+    pub(crate) fn watches_step(&mut self, operation: Operation) -> bool {
         self.sink.watches_step(operation)
     }
 
     /// Like [`Cx::step`], for a step that changes the topology (the graph of which peer knows
     /// which): `admit`, `replace`, `evict`, `resume` or `block`. See
     /// [`Protocol::REPORTS_TOPOLOGY`]. The log of frames also needs `begin`, `done` and `fetch`.
-    #[doc(hidden)]
-    pub fn link_step(&mut self, operation: Operation, build: impl FnOnce(Step) -> Step) {
+    pub(crate) fn link_step(&mut self, operation: Operation, build: impl FnOnce(Step) -> Step) {
         if self.watches_step(operation) || self.sink.watches_links() {
             self.push_step(operation, build);
         }

@@ -12,4 +12,27 @@ pub mod quic;
 pub mod redact;
 pub mod stored_text;
 
+use crate::describe::Step;
+use crate::{Cx, Operation, Protocol, Show, expose};
+
 pub use self::alarm::Alarm;
+
+expose! {
+    pub trait CxExt<P> for Cx<'_, P>
+    where [P: Protocol]
+    {
+        fn watches_step(&mut self, operation: Operation) -> bool;
+        fn link_step(&mut self, operation: Operation, build: impl FnOnce(Step) -> Step);
+    }
+}
+
+expose! {
+    pub trait ShowExt for Show<'_> {
+        fn optional_role(&mut self, name: &str, role: Option<&str>);
+        fn set_peers(&mut self, peers: usize);
+        #[must_use]
+        fn is_simulated(&self) -> bool;
+        #[must_use]
+        fn refusal(&self) -> Option<&str>;
+    }
+}

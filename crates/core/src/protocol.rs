@@ -102,7 +102,7 @@ pub trait Protocol: Sized {
 
     /// Whether a driver can track the topology without full tracing or [`Protocol::show`]. If
     /// `true`, the protocol and its application must trace every change of an overlay link with
-    /// [`Cx::link_step`], and return the peer's role (such as leader) from
+    /// `CxExt::link_step`, and return the peer's role (such as leader) from
     /// [`Protocol::shown_role`]. Every [`Operation`] except background work (number 0) must also
     /// call [`Cx::step`] even if [`Cx::watched`] is false.
     #[doc(hidden)]

@@ -91,8 +91,7 @@ impl Show<'_> {
     }
 
     /// Shows the result of [`Protocol::shown_role`](crate::Protocol::shown_role).
-    #[doc(hidden)]
-    pub fn optional_role(&mut self, name: &str, role: Option<&str>) {
+    pub(crate) fn optional_role(&mut self, name: &str, role: Option<&str>) {
         if let Some(role) = role {
             self.role(name, role);
         }

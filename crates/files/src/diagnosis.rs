@@ -4,6 +4,7 @@ use std::fmt::Write;
 
 use peerglass_core::plain::one_line;
 use peerglass_node::internal::NodeExt;
+use peerglass_node::internal::firewall::test_lan;
 use peerglass_node::{Attempt, GetError, Node, Outcome, Reach, Role};
 use peerglass_transfer::FetchError;
 
@@ -120,7 +121,7 @@ async fn firewall(node: &Node, attempts: &[Attempt]) -> Option<String> {
     let is_on_lan = |it: &Attempt| Reach::of_all(&it.peer.addresses) == Reach::Network;
     let mut sources = attempts.iter().filter(|it| it.role == Role::Source);
     sources.find(|it| is_silent(it) && is_on_lan(it))?;
-    Some(match node.test_lan().await {
+    Some(match test_lan(node).await {
         Some(Err(obstacle)) => obstacle.to_string(),
         _ => sender_firewall_hint(),
     })

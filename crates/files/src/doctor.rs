@@ -5,6 +5,7 @@ use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use peerglass_node::internal::NodeExt;
+use peerglass_node::internal::firewall::test_lan;
 use peerglass_node::reach::HostPort;
 use peerglass_node::reports::PeerId;
 use peerglass_node::scope::{ip_of, is_global};
@@ -79,7 +80,7 @@ pub(crate) async fn examine_ports(options: &Options) -> Check {
 pub(crate) async fn examine(node: &Node, ports: Check) -> Result<Checkup, Stopped> {
     // A check that has no answer by the timeout is reported as unanswered.
     let (settled, lan, dht) =
-        tokio::join!(timeout(TIMEOUT, settle(node)), node.test_lan(), dht(node));
+        tokio::join!(timeout(TIMEOUT, settle(node)), test_lan(node), dht(node));
     settled.unwrap_or(Ok(()))?;
     let seen = node.nat_status();
     let status = node.status().await?;

@@ -2,14 +2,14 @@
 //! network.
 
 use peerglass_node::Node;
-use peerglass_node::internal::firewall::REMEDY;
+use peerglass_node::internal::firewall::{REMEDY, test_lan};
 
 use crate::report::Reporter;
 
 /// Names the likely reasons why the sender of a code is not found.
 pub(crate) async fn explain_not_found(node: &Node) -> String {
     let elsewhere = "a sender on another network must share with --anywhere";
-    match node.test_lan().await {
+    match test_lan(node).await {
         Some(Err(obstacle)) => obstacle.to_string(),
         Some(Ok(())) => {
             format!("{elsewhere}; {}", sender_firewall_hint())
@@ -31,7 +31,7 @@ pub(crate) fn sender_firewall_hint() -> String {
 
 /// Tests LAN discovery in the background, and warns if receivers cannot find this sender.
 pub(crate) fn warn_if_undiscoverable(node: &Node, reporter: Reporter) {
-    let test = node.test_lan();
+    let test = test_lan(node);
     tokio::spawn(async move {
         if let Some(Err(obstacle)) = test.await {
             reporter.warn(obstacle);

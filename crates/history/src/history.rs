@@ -103,8 +103,7 @@ impl History {
     }
 
     /// Makes checks refuse this history if it has nothing to check, as they refuse such a file.
-    #[doc(hidden)]
-    pub fn require_evidence(&mut self) {
+    pub(crate) fn require_evidence(&mut self) {
         self.needs_evidence = true;
     }
 

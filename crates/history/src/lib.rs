@@ -47,6 +47,8 @@ mod datatypes;
 mod evidence;
 mod fingerprint;
 mod history;
+#[doc(hidden)]
+pub mod internal;
 mod model;
 mod names;
 mod order;

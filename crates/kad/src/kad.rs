@@ -15,6 +15,7 @@
 
 use std::collections::VecDeque;
 
+use peerglass_core::internal::CxExt;
 use peerglass_core::{Ahead, Cx, Operation, Peer, Protocol, Show, Time, prefetch};
 use smallvec::SmallVec;
 

@@ -38,6 +38,7 @@
 
 use core::time::Duration;
 
+use peerglass_core::internal::CxExt;
 use peerglass_core::{Cx, Key, Peer, Time};
 
 use crate::Target;

@@ -10,6 +10,7 @@
 use std::collections::VecDeque;
 
 use peerglass_core::describe::Step;
+use peerglass_core::internal::CxExt;
 use peerglass_core::{Cx, Key, Operation, Peer, PeerKeys, Time};
 use smallvec::SmallVec;
 

@@ -16,6 +16,7 @@ pub use crate::outcomes::{Outcomes, Receipt, Route};
 pub use crate::scenario::seeded_ties::{is_earlier_case, is_saved_case};
 pub use crate::search::counterexample::has_diverged;
 pub use crate::search::external::{DescribedPeer, ExternalInvariants};
+pub use peerglass_sim::internal::ViolationExt;
 
 /// Makes a model check of `scenario`, and a run of its `[[order]]`, evaluate `invariants` too.
 pub fn set_external_invariants(scenario: &mut Scenario, invariants: Arc<dyn ExternalInvariants>) {
@@ -43,5 +44,8 @@ expose! {
     pub trait ScenarioExt for Scenario {
         #[must_use]
         fn members(&self, group: &str, seed: u64) -> Option<Vec<Peer>>;
+        fn group_of_peers(&self, seed: u64) -> impl Fn(Peer) -> Option<String>;
+        #[must_use]
+        fn on_all_threads(self) -> Scenario;
     }
 }

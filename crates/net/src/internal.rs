@@ -6,10 +6,13 @@ use peerglass_core::expose;
 use peerglass_mail::Id;
 use peerglass_mail::services::{Query, ServiceError};
 
-use crate::net::Net;
+use crate::chat::{Lan, MeshChat};
+use crate::error::SettingsError;
+use crate::net::{Net, Stopped};
 use crate::payload::Payload;
 use crate::services::Server;
 use crate::settings::Settings;
+use crate::subscriptions::Publication;
 
 expose! {
     pub trait NetExt for Net {
@@ -18,6 +21,8 @@ expose! {
             query: &Query,
             argument: Payload,
         ) -> impl Future<Output = (Option<Id>, Result<Payload, ServiceError>)>;
+        fn on_log(&self, hook: fn(&str, &str));
+        fn publish_now(&self, publication: &mut Publication) -> Option<usize>;
     }
 }
 
@@ -41,5 +46,25 @@ expose! {
         fn chat_transports(&self) -> Vec<String>;
         #[must_use]
         fn warning(&self) -> Option<String>;
+        fn arguments(self, json: &str) -> Result<Settings, SettingsError>;
     }
+}
+
+expose! {
+    pub trait LanExt for Lan {
+        #[must_use]
+        fn has_notices(&self) -> bool;
+    }
+}
+
+expose! {
+    pub trait MeshChatExt for MeshChat {
+        #[must_use]
+        fn has_notices(&self) -> bool;
+    }
+}
+
+/// Returns the future of [`Server::drain`], which outlives the server.
+pub fn idle(server: &Server) -> impl Future<Output = Result<(), Stopped>> + use<> {
+    server.idle()
 }

@@ -245,9 +245,8 @@ impl Server {
         idle.await
     }
 
-    /// Returns the future of [`Server::drain`], which outlives the server, for the Python package.
-    #[doc(hidden)]
-    pub fn idle(&self) -> impl Future<Output = Result<(), Stopped>> + use<> {
+    /// Returns the future of [`Server::drain`], which outlives the server.
+    pub(crate) fn idle(&self) -> impl Future<Output = Result<(), Stopped>> + use<> {
         let net = self.net.clone();
         let running = self.running.clone();
         async move {

@@ -9,6 +9,7 @@ mod topologies;
 use std::cell::RefCell;
 use std::time::Duration;
 
+use peerglass_net::internal::NetExt;
 use peerglass_net::subscriptions::Subscriber;
 use peerglass_net::{Config, Net, Tier, TransportInfo, World};
 

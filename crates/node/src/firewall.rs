@@ -64,14 +64,11 @@ impl fmt::Display for Obstacle {
     }
 }
 
-impl Node {
-    /// Tests this machine's access to the LAN. Returns `None` if the node does not use mDNS, or the
-    /// machine is on no IPv4 network. The future does not keep the node running.
-    #[doc(hidden)]
-    pub fn test_lan(&self) -> impl Future<Output = Option<Result<(), Obstacle>>> + use<> {
-        let has_mdns = self.inner.has_mdns;
-        crate::blocking(move || has_mdns.then(|| test(MDNS))?)
-    }
+/// Tests this machine's access to the LAN. Returns `None` if `node` does not use mDNS, or the
+/// machine is on no IPv4 network. The future does not keep the node running.
+pub fn test_lan(node: &Node) -> impl Future<Output = Option<Result<(), Obstacle>>> + use<> {
+    let has_mdns = node.inner.has_mdns;
+    crate::blocking(move || has_mdns.then(|| test(MDNS))?)
 }
 
 /// Returns whether inbound datagrams to a UDP `port` arrive, or `None` if the port is in use or the

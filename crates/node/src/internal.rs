@@ -8,7 +8,7 @@ pub mod interfaces {
 }
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use libp2p::PeerId;
@@ -20,9 +20,10 @@ use peerglass_store::{Cid, ImportOptions, StorageError};
 
 use crate::codes::Codes;
 use crate::content::{Get, Progress, Shared};
-use crate::error::{FindValueError, GetError, ShareError, Stopped};
+use crate::error::{FindValueError, GetError, ShareError, StartError, Stopped};
 use crate::invitation::Invitation;
 use crate::node::Node;
+use crate::options::Options;
 use crate::published::Publication;
 use crate::rate::Limit;
 use crate::status::PeerInfo;
@@ -88,6 +89,11 @@ expose! {
             providers: Vec<PeerInfo>,
             quiet: Duration,
         ) -> impl Future<Output = Result<BTreeMap<PeerId, BTreeSet<Cid>>, Stopped>>;
+        fn start_as(
+            options: Options,
+            anywhere: bool,
+            home: Option<PathBuf>,
+        ) -> impl Future<Output = Result<Node, StartError>>;
     }
 }
 

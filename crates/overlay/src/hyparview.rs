@@ -31,6 +31,7 @@
 use core::time::Duration;
 
 use peerglass_core::codec::{PEER, put_peer, take_peer};
+use peerglass_core::internal::CxExt;
 use peerglass_core::layout::{Format, Holds, Known};
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
 use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol, Show};

@@ -1,5 +1,6 @@
 //! Helpers that report neighbour sets and links to the replay viewer.
 
+use peerglass_core::internal::ShowExt;
 use peerglass_core::{Peer, Show};
 
 /// Shows a set of peers as the row labelled `part` in the table `name`. It is sorted, so that only

@@ -75,6 +75,7 @@ mod wire;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use peerglass_core::internal::CxExt;
 use peerglass_core::{Cx, Operation, Peer, Protocol, Saved, Show};
 
 use crate::rejoin::Rejoin;

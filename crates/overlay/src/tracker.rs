@@ -33,6 +33,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::codec::{Codec, PEER};
+use peerglass_core::internal::ShowExt;
 use peerglass_core::layout::{Format, Holds, Kind, Known};
 use peerglass_core::wire::{Directory, FieldReader, WireError, put_varint_field};
 use peerglass_core::{Cx, Describe, Fields, Key, Peer, Protocol, Show, Time};

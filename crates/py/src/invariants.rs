@@ -6,6 +6,7 @@
 
 use peerglass_core::Time;
 use peerglass_lab::subject::Heard;
+use peerglass_sim::internal::BreachExt;
 use peerglass_sim::invariants::{Breach, Invariant, Verdict, View};
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -30,11 +31,6 @@ const ALWAYS: &str = "it must hold in every state";
 const EVENTUALLY: &str = "it must hold eventually, and its deadline has passed";
 const AT_REST: &str = "it must hold once the run is at rest";
 const IN_TIME: &str = "it must come to hold within `progress_within`";
-
-/// Returns a violation of the function `invariant` with the message `says`.
-pub(crate) fn breach(invariant: &str, says: String) -> Breach {
-    Breach::new(format!("`{invariant}` holds"), says)
-}
 
 /// Returns what a violation states for the function `name` in `invariants`. One whose
 /// docstring begins with "Eventually" is a liveness property, which asserts only after a deadline.
@@ -95,7 +91,7 @@ impl Invariant<ClassPeer, Heard<ClassPeer>> for InvariantFunctions {
             Ok(None) => Ok(()),
             Ok(Some((invariant, says))) => {
                 self.name = intern_name(&invariant);
-                Err(breach(&invariant, says))
+                Err(Breach::of_assertion(&invariant, says))
             }
             Err(error) => {
                 class.raise(error, || "in an invariant".to_owned());

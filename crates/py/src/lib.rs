@@ -158,6 +158,8 @@ mod _native {
     #[pymodule_export]
     use super::text::{as_field, as_python_text};
     #[pymodule_export]
+    use super::violation::headline;
+    #[pymodule_export]
     use super::work::work;
     #[cfg(feature = "net")]
     #[pymodule_export]

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use peerglass_core::{Peer, Time};
+use peerglass_lab::internal::ScenarioExt;
 use peerglass_lab::{Scenario, registry};
 use peerglass_trace::internal::{self, ReplayErrorExt, ReplayExt};
 use peerglass_trace::replay::{Replay, ReplayError};

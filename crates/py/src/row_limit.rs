@@ -5,6 +5,7 @@
 
 use std::path::PathBuf;
 
+use peerglass_archive::internal::RunExt;
 use peerglass_archive::{ReadError, Run};
 use peerglass_lab::memory;
 use peerglass_trace::Filter;

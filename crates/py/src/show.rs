@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use peerglass_core::internal::ShowExt;
 use peerglass_core::{Peer, Show, Time};
 use pyo3::intern;
 use pyo3::prelude::*;

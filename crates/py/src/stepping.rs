@@ -26,6 +26,8 @@ use peerglass_lab::stepping::{AnyCodec, Controls, InjectError, stepped};
 use peerglass_lab::subject::Heard;
 use peerglass_runner::internal::ViolationRecord;
 use peerglass_sim::Violation;
+use peerglass_sim::internal::BreachExt;
+use peerglass_sim::invariants::Breach;
 use peerglass_trace::{Capture, RunHeader};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -333,7 +335,7 @@ impl Stepper {
         let Some((name, says)) = invariants::judge(&functions, world, &mut |_| ())? else {
             return Ok(None);
         };
-        let breach = invariants::breach(&name, says);
+        let breach = Breach::of_assertion(&name, says);
         let violation = Violation {
             law: intern_name(&name),
             says: invariants::statement(world.py(), &functions, &name),

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use peerglass_archive::Recorded;
 use peerglass_archive::internal::RunExt;
 use peerglass_core::Peer;
+use peerglass_lab::internal::{ScenarioExt, ViolationExt};
 use peerglass_lab::{Scenario, Violation};
 use peerglass_record::{Capture, Record, Recorder, What};
 use peerglass_trace::internal::ReplayExt;
@@ -81,14 +82,12 @@ impl ViolationRecord {
         let Violation {
             law: invariant,
             says,
-            expected,
             found,
             ..
         } = violation;
-        // A Python invariant has only the message of its assertion; the rest repeats its name.
-        let how = match *expected == format!("`{invariant}` holds") {
-            true => found.clone(),
-            false => format!("{says}. Expected {expected}; found {found}"),
+        let how = match violation.expectation() {
+            None => found.clone(),
+            Some(expected) => format!("{says}. Expected {expected}; found {found}"),
         };
         let detail = format!("the invariant `{invariant}` is violated: {how}");
         self.record.get_or_init(|| Record {

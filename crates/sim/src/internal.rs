@@ -12,7 +12,7 @@ use crate::adversary::Altered;
 use crate::engine::Simulation;
 use crate::error::SetupError;
 use crate::host::{Host, HostCx};
-use crate::invariants::{View, Watch};
+use crate::invariants::{Breach, View, Violation, Watch};
 use crate::network::latency::Latency;
 use crate::network::latency::matrix::Matrix;
 use crate::queue::Stamp;
@@ -62,6 +62,7 @@ expose! {
     {
         #[must_use]
         fn records(&self) -> u64;
+        fn with_recorder<S: Recorder>(self, recorder: S) -> Simulation<P, H, S>;
     }
 }
 
@@ -99,5 +100,21 @@ expose! {
             links: BTreeMap<(Peer, Peer), Duration>,
             others: Latency,
         ) -> Result<Matrix, SetupError>;
+    }
+}
+
+expose! {
+    pub trait BreachExt for Breach {
+        #[must_use]
+        fn of_assertion(invariant: &str, message: String) -> Breach;
+    }
+}
+
+expose! {
+    pub trait ViolationExt for Violation {
+        #[must_use]
+        fn expectation(&self) -> Option<&str>;
+        #[must_use]
+        fn brief(&self) -> String;
     }
 }

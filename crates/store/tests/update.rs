@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use peerglass_store::download::Reason;
+use peerglass_store::internal::DownloadExt;
 use peerglass_store::update::{
     Bin, Change, Origin, Outcome, Records, Tree, Undone, Update, UpdateError, Walk, undo,
 };

@@ -45,6 +45,12 @@ expose! {
         #[must_use]
         fn has_peer(&self, peer: Peer) -> bool;
         fn draw(&mut self, peer: Peer, span: (f64, Option<f64>), draw: impl FnOnce(&mut Show<'_>));
+        fn present(
+            &mut self,
+            captions: Option<Vec<(f64, String)>>,
+            opening: Option<f64>,
+            picture: Option<&str>,
+        );
     }
 }
 

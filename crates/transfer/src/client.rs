@@ -30,6 +30,7 @@ mod swarm;
 use core::iter::repeat_n;
 use std::collections::{BTreeMap, VecDeque};
 
+use peerglass_core::internal::CxExt;
 use peerglass_core::{Cx, Operation, Peer, Time};
 use peerglass_store::Cid;
 

@@ -11,7 +11,7 @@ from peerglass import _guesses, pictures
 from peerglass._native import PeerglassError
 from peerglass._outcome import Call, Violation
 from peerglass.course._coverage import Coverage
-from peerglass.course._violation import shortened, stalled_since
+from peerglass.course._violation import stalled_since
 from peerglass.found import Found
 from peerglass.replay import Replay
 from peerglass.run import Run
@@ -149,7 +149,7 @@ class Report:
         if self.violation is not None:
             notes = [fill(f"Note: {note}") for note in (*_stall(self.run), *self.gaps)]
             result = fill(f"Result: an invariant is VIOLATED in {covered}:")
-            return [result, shortened(self.violation), *notes]
+            return [result, self._violation.brief if self._violation else self.violation, *notes]
         start = "Result: UNDECIDED after" if self.gaps else "Result: the invariants held in"
         lines = []
         if self._finding is not None:

@@ -263,13 +263,15 @@ def _report(scenario: Scenario, found: Found, covered: _coverage.Coverage) -> Re
         _coverage=covered,
     )
     if found.broken is not None:
-        parts = found._finding().violation
-        return replace(report, violation=_counterexample(found), run=found.run, _violation=parts)
+        if parts := found._finding().violation:
+            parts = parts._replace(brief=_counterexample(found, parts.brief))
+        violation = _counterexample(found, str(found.broken))
+        return replace(report, violation=violation, run=found.run, _violation=parts)
     return replace(report, gaps=found.gaps or (("no run comes to rest",) if found else ()))
 
 
-def _counterexample(found: Found) -> str:
-    lines = [*str(found.broken).splitlines(), *found._finding().lines]
+def _counterexample(found: Found, violation: str) -> str:
+    lines = [*violation.splitlines(), *found._finding().lines]
     if found.cycle is not None:
         lines.append(f"The events from {found.cycle + 1} on repeat for ever.")
     return "\n".join(textwrap.fill(line, WIDTH, subsequent_indent=" " * 9) for line in lines)

@@ -2,19 +2,9 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
 
 from peerglass.replay import Replay
-
-
-def shortened(violation: str) -> str:
-    """Drops the nanoseconds, and a line that only repeats the invariant's name.
-
-    `InvariantViolated` and `Report.violation` keep both, because released programs match on them.
-    """
-    violation = re.sub(r"(?m)^  expected +`.+` holds\n", "", violation)
-    return re.sub(r"\d+\.\d{9}(?= s of virtual time)", lambda it: f"{float(it[0]):.3f}", violation)
 
 
 def captioned(

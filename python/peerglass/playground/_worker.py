@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import io
 import json
-import re
 import traceback
 from collections.abc import Callable, Sequence
 from contextlib import closing, redirect_stderr, redirect_stdout
@@ -18,7 +17,7 @@ from dataclasses import replace
 from types import FrameType
 from typing import Any, NoReturn
 
-from peerglass._native import PeerglassError
+from peerglass._native import PeerglassError, headline
 from peerglass._outcome import Violation
 from peerglass.course import Module, Report
 from peerglass.course._search import Script
@@ -204,9 +203,7 @@ def _headline(report: Report) -> str:
     """Returns the finding, and then the invariant: the page cuts off a long line."""
     if not isinstance(parts := report._violation, Violation):
         return str(report.found.broken if report.found else report.violation)
-    # Indented lines are details, and a consistency checker's proof follows the line that it marks.
-    finding = re.sub(r"(?s)(✕[^\n]*)\n.*|\n +\S.*", r"\1", parts.found)
-    return f"{finding} (invariant `{parts.invariant}`)"
+    return f"{headline(parts.found)} (invariant `{parts.invariant}`)"
 
 
 class _Session(Session):

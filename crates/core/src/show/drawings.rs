@@ -158,23 +158,20 @@ impl Show<'_> {
     }
 
     /// Sets the number of peers in a simulation, so that drawings of unknown peers are refused.
-    #[doc(hidden)]
-    pub fn set_peers(&mut self, peers: usize) {
+    pub(crate) fn set_peers(&mut self, peers: usize) {
         self.checks.peers = Some(peers);
     }
 
     /// Returns whether the run is simulated. Built-in protocols draw nothing on a real node, which
     /// sees only its own part of the picture.
-    #[doc(hidden)]
     #[must_use]
-    pub fn is_simulated(&self) -> bool {
+    pub(crate) fn is_simulated(&self) -> bool {
         self.checks.peers.is_some()
     }
 
     /// Returns the reason for the first refused drawing.
-    #[doc(hidden)]
     #[must_use]
-    pub fn refusal(&self) -> Option<&str> {
+    pub(crate) fn refusal(&self) -> Option<&str> {
         self.checks.refusal.as_deref()
     }
 

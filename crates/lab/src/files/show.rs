@@ -15,6 +15,7 @@
 use core::ops::Range;
 
 use peerglass_core::Show;
+use peerglass_core::internal::ShowExt;
 use peerglass_store::Dag;
 
 /// Returns a content by its number.

@@ -123,8 +123,7 @@ impl Scenario {
     }
 
     /// Returns a function that gives the first `[[group]]` of which a peer is a member.
-    #[doc(hidden)]
-    pub fn group_of_peers(&self, seed: u64) -> impl Fn(Peer) -> Option<String> + use<> {
+    pub(crate) fn group_of_peers(&self, seed: u64) -> impl Fn(Peer) -> Option<String> + use<> {
         let groups = Groups::new(self, seed);
         let names = self.group.iter().map(|group| &group.name);
         let groups: Vec<_> = names

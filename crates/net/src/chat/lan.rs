@@ -339,9 +339,8 @@ impl Lan {
     }
 
     /// Returns whether [`Lan::next`] has a notice without waiting for the network.
-    #[doc(hidden)]
     #[must_use]
-    pub fn has_notices(&self) -> bool {
+    pub(crate) fn has_notices(&self) -> bool {
         !self.notices.is_empty()
     }
 

@@ -212,9 +212,8 @@ impl MeshChat {
     }
 
     /// Returns whether [`MeshChat::next`] has an event without waiting for the radio.
-    #[doc(hidden)]
     #[must_use]
-    pub fn has_notices(&self) -> bool {
+    pub(crate) fn has_notices(&self) -> bool {
         self.account.has_events()
     }
 

@@ -81,7 +81,10 @@ impl NetService {
         peer.executor.spawn(done, async move {
             let server = net.serve_with(service).await;
             let server = server.map_err(|why| raise("serve", &why))?;
-            let idle = server.idle().map(drop).boxed().shared();
+            let idle = peerglass_net::internal::idle(&server)
+                .map(drop)
+                .boxed()
+                .shared();
             Ok(NetServer {
                 health: server.health(),
                 calls: Stream::new(server, net, executor),

@@ -27,6 +27,11 @@ impl Breach {
         }
     }
 
+    /// Creates the violation of an invariant that has only a name and a failed assertion.
+    pub(crate) fn of_assertion(invariant: &str, message: String) -> Self {
+        Self::new(holds(invariant), message)
+    }
+
     /// Attributes the violation to `peer`.
     #[must_use]
     pub fn of(self, peer: Peer) -> Self {
@@ -65,11 +70,33 @@ pub struct Violation {
 impl fmt::Display for Violation {
     /// Writes four lines, without a trailing newline.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write(f, &self.time, Some(&self.expected))
+    }
+}
+
+impl Violation {
+    /// Returns the expectation, unless it only repeats the invariant's name.
+    pub(crate) fn expectation(&self) -> Option<&str> {
+        (self.expected != holds(self.law)).then_some(&self.expected)
+    }
+
+    /// Returns the text for a student: with milliseconds, and without a line that says nothing.
+    pub(crate) fn brief(&self) -> String {
+        let seconds = format!("{:.3}", self.time.as_nanos() as f64 / 1e9);
+        fmt::from_fn(|f| self.write(f, &seconds, self.expectation())).to_string()
+    }
+
+    fn write(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        seconds: &dyn fmt::Display,
+        expected: Option<&str>,
+    ) -> fmt::Result {
         writeln!(f, "the invariant `{}` is violated: {}", self.law, self.says)?;
         write!(
             f,
-            "  when       {} s of virtual time, seed {}",
-            self.time, self.seed
+            "  when       {seconds} s of virtual time, seed {}",
+            self.seed
         )?;
         match self.record {
             Some(record) if self.at_look => write!(f, ", after record {record}")?,
@@ -80,9 +107,16 @@ impl fmt::Display for Violation {
             write!(f, ", {peer}")?;
         }
         writeln!(f)?;
-        writeln!(f, "  expected   {}", self.expected)?;
+        if let Some(expected) = expected {
+            writeln!(f, "  expected   {expected}")?;
+        }
         write!(f, "  found      {}", self.found)
     }
+}
+
+/// Returns the expectation of an invariant that states none, such as a Python function.
+fn holds(invariant: &str) -> String {
+    format!("`{invariant}` holds")
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Handles blocks, presences (HAVE and DONT_HAVE), timeouts and lost sources.
 
+use peerglass_core::internal::CxExt;
 use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 

@@ -3,6 +3,7 @@
 use peerglass_chat::internal::ChatExt;
 use peerglass_chat::{Command, Contact, Details, Who};
 use peerglass_net::chat::{Lan, MeshChat, MeshNotice, Notice};
+use peerglass_net::internal::{LanExt, MeshChatExt};
 
 use super::typed::Target;
 use crate::failure::{Failure, While};

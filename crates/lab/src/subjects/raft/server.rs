@@ -7,6 +7,7 @@
 
 use peerglass_agree::Raft;
 use peerglass_agree::raft::{self, Command, Event, Message, Timer};
+use peerglass_core::internal::{CxExt, ShowExt};
 use peerglass_core::{Cx, Effect, Key, Operation, Peer, Protocol, Save, Saved, Show, Sink};
 
 /// The number of commands that a replay shows. It is small because all of them are recorded
