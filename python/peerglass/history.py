@@ -203,7 +203,9 @@ def invariant(
         if holds not in verdicts:
             verdict = judge(world.history)
             if verdict.undecided:
-                raise PeerglassError(f"the law `{holds.__name__}` is {verdict}; raise `steps`")
+                raise PeerglassError(
+                    f"the invariant `{holds.__name__}` is {verdict}; raise `steps`"
+                )
             verdicts[holds] = "" if verdict.valid else str(verdict)
         if verdicts[holds]:
             raise AssertionError(verdicts[holds])
