@@ -40,7 +40,8 @@ impl Run {
     /// # Errors
     ///
     /// When records cannot be read or computed.
-    pub(crate) fn with_index<T>(
+    #[doc(hidden)]
+    pub fn with_index<T>(
         &self,
         read: impl FnOnce(&dyn Indexed) -> Option<T>,
     ) -> Result<Option<T>, ReadError> {

@@ -2,11 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use peerglass_core::{Time, expose};
-use peerglass_trace::follow::Chain;
-use peerglass_trace::replay::index::Indexed;
-use peerglass_trace::topology::Topology;
-use peerglass_trace::topology::draw::History;
+use peerglass_core::expose;
 use peerglass_trace::{Capture, RunHeader};
 
 use crate::computed::Start;
@@ -26,15 +22,6 @@ expose! {
         #[must_use]
         fn exceeds_replay(&self) -> bool;
         fn index_blocks(&self, condition: &str) -> Result<BTreeSet<u64>, RecordedError>;
-        #[must_use]
-        fn partial(&self) -> Option<String>;
-        fn why(&self, seq: u64) -> Result<Chain, RecordedError>;
-        fn topology(
-            &self,
-            at: Option<Time>,
-            topology: Topology,
-            history: Option<&mut History>,
-        ) -> Result<Topology, RecordedError>;
     }
 }
 
@@ -52,11 +39,5 @@ expose! {
         #[must_use]
         fn memory(&self) -> u64;
         fn count_all(&self) -> Result<u64, ReadError>;
-        fn with_index<T>(
-            &self,
-            read: impl FnOnce(&dyn Indexed) -> Option<T>,
-        ) -> Result<Option<T>, ReadError>;
-        #[must_use]
-        fn known_len(&self) -> Option<u64>;
     }
 }

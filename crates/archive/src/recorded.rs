@@ -130,8 +130,9 @@ impl Recorded {
     }
 
     /// Returns the filter that selected the records, unless the run has all of them.
+    #[doc(hidden)]
     #[must_use]
-    pub(crate) fn partial(&self) -> Option<String> {
+    pub fn partial(&self) -> Option<String> {
         match self {
             Recorded::Run(run) if run.is_computed() => None,
             Recorded::Run(run) if run.manifest().rest.state == State::Finished => {
@@ -425,7 +426,8 @@ impl Recorded {
     /// # Errors
     ///
     /// When the records cannot be read.
-    pub(crate) fn why(&self, seq: u64) -> Result<Chain, RecordedError> {
+    #[doc(hidden)]
+    pub fn why(&self, seq: u64) -> Result<Chain, RecordedError> {
         let mut near = BTreeMap::new();
         follow::why(seq, Until::Origin, |seq| {
             if !near.contains_key(&seq) {

@@ -127,8 +127,9 @@ impl Run {
     }
 
     /// Returns the number of records, unless some have yet to be computed.
+    #[doc(hidden)]
     #[must_use]
-    pub(crate) fn known_len(&self) -> Option<u64> {
+    pub fn known_len(&self) -> Option<u64> {
         let computed = self.computed.as_ref();
         computed.map_or(Some(self.rows), |it| it.known_len())
     }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use peerglass_core::Time;
-use peerglass_trace::internal::CORRECTIONS;
+use peerglass_trace::internal::{CORRECTIONS, ROLES};
 use peerglass_trace::topology::draw::History;
 use peerglass_trace::topology::{Topology, is_index_block};
 
@@ -21,7 +21,8 @@ impl Recorded {
     /// # Errors
     ///
     /// When the records cannot be read.
-    pub(crate) fn topology(
+    #[doc(hidden)]
+    pub fn topology(
         &self,
         at: Option<Time>,
         mut topology: Topology,
@@ -56,7 +57,7 @@ impl Recorded {
             })?;
         }
         // Only these few records are read with their contents.
-        let roles = format!("{rest} && {}", Topology::ROLES);
+        let roles = format!("{rest} && {ROLES}");
         for row in self.rows(internal_filter(&roles).as_ref())? {
             topology.add(&row?);
         }

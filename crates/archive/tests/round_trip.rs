@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use peerglass_archive::internal::RecordedExt;
 use peerglass_archive::{Live, OpenError, OperationAt, Recorded, Recording, Run, State};
 use peerglass_core::describe::Step;
 use peerglass_core::{Fields, Key, Operation, Peer, Time, Value};

@@ -7,7 +7,6 @@ use std::sync::mpsc::{Sender, channel};
 use peerglass_catalog::radio::{self, Linked, Radio, Role, Station};
 use peerglass_core::{Cx, Describe, Peer, Protocol};
 use peerglass_lab::Scenario;
-use peerglass_lab::internal::ScenarioExt;
 use peerglass_lab::subject::{self, Operation, Seen, Subject, row};
 use peerglass_lab::summary::{Amount, Measure};
 use peerglass_sim::Frames;

@@ -6,7 +6,6 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use peerglass_archive::Live;
-use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Time;
 use peerglass_core::plain::one_line;
 use peerglass_lab::units::Span;

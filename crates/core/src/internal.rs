@@ -13,7 +13,7 @@ pub mod redact;
 pub mod stored_text;
 
 use crate::describe::Step;
-use crate::{Cx, Operation, Protocol, Show, expose};
+use crate::{Cx, Operation, Protocol, Show, Shown, expose};
 
 pub use self::alarm::Alarm;
 
@@ -29,10 +29,15 @@ expose! {
 expose! {
     pub trait ShowExt for Show<'_> {
         fn optional_role(&mut self, name: &str, role: Option<&str>);
-        fn set_peers(&mut self, peers: usize);
         #[must_use]
         fn is_simulated(&self) -> bool;
         #[must_use]
         fn refusal(&self) -> Option<&str>;
+    }
+}
+
+expose! {
+    pub trait ShownExt for Shown {
+        fn prefetch(&self);
     }
 }

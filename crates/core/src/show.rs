@@ -238,8 +238,7 @@ impl Shown {
     }
 
     /// Prefetches what every update reads.
-    #[doc(hidden)]
-    pub fn prefetch(&self) {
+    pub(crate) fn prefetch(&self) {
         prefetch(&self.groups[..]);
     }
 

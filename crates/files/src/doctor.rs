@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
+use peerglass_node::internal::HostPort;
 use peerglass_node::internal::NodeExt;
 use peerglass_node::internal::firewall::test_lan;
-use peerglass_node::reach::HostPort;
 use peerglass_node::reports::PeerId;
 use peerglass_node::scope::{ip_of, is_global};
 use peerglass_node::way::relay_of;

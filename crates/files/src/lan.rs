@@ -15,8 +15,8 @@ pub(crate) async fn explain_not_found(node: &Node) -> String {
             format!("{elsewhere}; {}", sender_firewall_hint())
         }
         None => format!(
-            "this machine searches no LAN, because it is offline or mDNS is off: use the ticket \
-             that `share --tickets` shows; {elsewhere}"
+            "this machine searches no LAN, because mDNS is off or it has no IPv4 network: use the \
+             ticket that `share --tickets` shows; {elsewhere}"
         ),
     }
 }

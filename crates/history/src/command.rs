@@ -10,12 +10,8 @@ impl History {
     /// Begins the operation that `command` stands for: a function's name, or a list of the name and
     /// the arguments. For [`Datatype::Kv`], the first argument is the key. Anything else is taken
     /// for a transaction's list of reads and writes.
-    pub(crate) fn invoke_command(
-        &mut self,
-        process: u64,
-        datatype: Datatype,
-        command: &Value,
-    ) -> usize {
+    #[doc(hidden)]
+    pub fn invoke_command(&mut self, process: u64, datatype: Datatype, command: &Value) -> usize {
         let (f, mut arguments) = match (command, &command[0]) {
             (Value::String(f), _) => (&**f, Vec::new()),
             (Value::Array(parts), Value::String(f)) => (&**f, parts[1..].to_vec()),
@@ -34,7 +30,8 @@ impl History {
 
     /// Ends an operation with the result of its command. `":fail"` and `":info"` stand for those
     /// outcomes, and a transaction that returns `false` has aborted.
-    pub(crate) fn complete_command(&mut self, operation: usize, datatype: Datatype, result: Value) {
+    #[doc(hidden)]
+    pub fn complete_command(&mut self, operation: usize, datatype: Datatype, result: Value) {
         let outcome = match result.as_str() {
             Some(":fail") => Outcome::Fail,
             Some(":info") => Outcome::Info,

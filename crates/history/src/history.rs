@@ -103,7 +103,8 @@ impl History {
     }
 
     /// Makes checks refuse this history if it has nothing to check, as they refuse such a file.
-    pub(crate) fn require_evidence(&mut self) {
+    #[doc(hidden)]
+    pub fn require_evidence(&mut self) {
         self.needs_evidence = true;
     }
 

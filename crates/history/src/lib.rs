@@ -47,8 +47,6 @@ mod datatypes;
 mod evidence;
 mod fingerprint;
 mod history;
-#[doc(hidden)]
-pub mod internal;
 mod model;
 mod names;
 mod order;

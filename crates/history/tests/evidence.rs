@@ -1,7 +1,6 @@
 //! A file in which nothing can be checked is refused, in every model and at every level.
 
 use peerglass_history::Datatype::{self, Bank, Lock, Register, Set};
-use peerglass_history::internal::HistoryExt;
 use peerglass_history::{Checker, Consistency, History};
 
 use crate::{check, serial};

@@ -14,7 +14,6 @@ mod linear;
 mod reading;
 mod scale;
 
-use peerglass_history::internal::HistoryExt;
 use peerglass_history::{Checker, Consistency, Datatype, History, Operation, Verdict};
 use serde_json::Value;
 

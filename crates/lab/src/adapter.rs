@@ -231,7 +231,7 @@ pub trait Adapter: Sized + Send + Sync + 'static {
 
     /// Returns the name and the statement of each of the protocol's own invariants.
     #[doc(hidden)]
-    fn law_statements() -> Vec<(&'static str, &'static str)> {
+    fn invariant_statements() -> Vec<(&'static str, &'static str)> {
         Vec::new()
     }
 

@@ -1,7 +1,6 @@
 //! [`Checkpoints`]: functions that copy a run, and an estimate of a copy's size.
 
 use peerglass_core::Protocol;
-use peerglass_sim::internal::RecordedSimulationExt;
 use peerglass_sim::{Simulation, Stats, Watch};
 use peerglass_trace::{Off, Recorder, Totals};
 

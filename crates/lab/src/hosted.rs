@@ -317,8 +317,8 @@ impl<S: Sharing> Adapter for Hosted<S> {
         SubjectAdapter::<S>::law_names()
     }
 
-    fn law_statements() -> Vec<(&'static str, &'static str)> {
-        SubjectAdapter::<S>::law_statements()
+    fn invariant_statements() -> Vec<(&'static str, &'static str)> {
+        SubjectAdapter::<S>::invariant_statements()
     }
 
     fn laws(

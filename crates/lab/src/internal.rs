@@ -7,7 +7,7 @@ use std::sync::Arc;
 use peerglass_core::{Peer, Protocol, expose};
 
 use crate::checkpoints::Checkpoints;
-use crate::scenario::Scenario;
+use crate::scenario::{Scenario, ScenarioError};
 
 pub use crate::hunt::external::hunt_externally;
 pub use crate::hunt::invariant_names;
@@ -46,6 +46,6 @@ expose! {
         fn members(&self, group: &str, seed: u64) -> Option<Vec<Peer>>;
         fn group_of_peers(&self, seed: u64) -> impl Fn(Peer) -> Option<String>;
         #[must_use]
-        fn on_all_threads(self) -> Scenario;
+        fn unused_keys(&self) -> Vec<ScenarioError>;
     }
 }

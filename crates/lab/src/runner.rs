@@ -130,8 +130,8 @@ impl<S: Adapter> AnyProtocol for RegistryEntry<S> {
         S::law_names()
     }
 
-    fn law_statements(&self) -> Vec<(&'static str, &'static str)> {
-        S::law_statements()
+    fn invariant_statements(&self) -> Vec<(&'static str, &'static str)> {
+        S::invariant_statements()
     }
 
     fn prepare(&self, scenario: &Scenario) -> Result<Arc<dyn Prepared>, ContentError> {
@@ -150,7 +150,7 @@ impl<S: Adapter> AnyProtocol for RegistryEntry<S> {
         S::SEARCH
     }
 
-    fn state_laws(&self) -> &'static [&'static str] {
+    fn state_invariants(&self) -> &'static [&'static str] {
         S::STATE_LAWS
     }
 

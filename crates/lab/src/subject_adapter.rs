@@ -183,7 +183,7 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
         S::LAWS
     }
 
-    fn law_statements() -> Vec<(&'static str, &'static str)> {
+    fn invariant_statements() -> Vec<(&'static str, &'static str)> {
         let subject = S::default();
         let invariants = S::LAWS.iter().filter_map(|name| subject.law(name));
         invariants

@@ -18,8 +18,9 @@ const EVENTS_PER_THREAD: u64 = 16;
 
 impl Scenario {
     /// Makes runs use every allowed thread, so that a small test exercises parallel execution.
+    #[doc(hidden)]
     #[must_use]
-    pub(crate) fn on_all_threads(mut self) -> Self {
+    pub fn on_all_threads(mut self) -> Self {
         self.origin.uses_all_threads = true;
         self
     }

@@ -3,7 +3,6 @@
 
 use std::path::Path;
 
-use peerglass_lab::internal::ScenarioExt;
 use peerglass_lab::{Run, Scenario};
 use peerglass_trace::{Capture, Counting, DropCause, Off};
 

@@ -316,7 +316,7 @@ impl Codec for Wire {
         while let Some((field, value)) = fields.next()? {
             if field == TRANSPORT {
                 let number = u8::try_from(value.varint()?);
-                transport = number.map_err(|_| WireError::Invalid("no such carrier"))?;
+                transport = number.map_err(|_| WireError::Invalid("no such transport"))?;
             }
         }
         let frame = Frame::decode(body)?;

@@ -65,8 +65,6 @@ expose! {
         fn hints(&self) -> &[Hint];
         #[must_use]
         fn is_member(saved: &Saved) -> bool;
-        #[must_use]
-        fn with_pass(self, pass: &[u8; 16]) -> Mail;
     }
 }
 

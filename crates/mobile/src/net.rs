@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use peerglass_net::internal::SettingsExt;
 use peerglass_net::transports::Ble;
 use peerglass_net::{Card, Message, OpenError, PublicKey, Settings};
 

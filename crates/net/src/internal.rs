@@ -2,17 +2,18 @@
 
 use std::path::PathBuf;
 
+use peerglass_chat::keys::PublicKey;
 use peerglass_core::expose;
 use peerglass_mail::Id;
 use peerglass_mail::services::{Query, ServiceError};
 
 use crate::chat::{Lan, MeshChat};
-use crate::error::SettingsError;
 use crate::net::{Net, Stopped};
 use crate::payload::Payload;
 use crate::services::Server;
 use crate::settings::Settings;
-use crate::subscriptions::Publication;
+
+pub use crate::testing::conformance::check_blocking;
 
 expose! {
     pub trait NetExt for Net {
@@ -21,8 +22,6 @@ expose! {
             query: &Query,
             argument: Payload,
         ) -> impl Future<Output = (Option<Id>, Result<Payload, ServiceError>)>;
-        fn on_log(&self, hook: fn(&str, &str));
-        fn publish_now(&self, publication: &mut Publication) -> Option<usize>;
     }
 }
 
@@ -46,7 +45,6 @@ expose! {
         fn chat_transports(&self) -> Vec<String>;
         #[must_use]
         fn warning(&self) -> Option<String>;
-        fn arguments(self, json: &str) -> Result<Settings, SettingsError>;
     }
 }
 
@@ -59,6 +57,8 @@ expose! {
 
 expose! {
     pub trait MeshChatExt for MeshChat {
+        #[must_use]
+        fn find(&self, name: &str) -> Option<PublicKey>;
         #[must_use]
         fn has_notices(&self) -> bool;
     }

@@ -205,7 +205,8 @@ impl Net {
 
     /// Passes the level and the text of this peer's warnings and notices to `hook` too, besides
     /// `tracing`. It runs on the driver's task.
-    pub(crate) fn on_log(&self, hook: fn(&str, &str)) {
+    #[doc(hidden)]
+    pub fn on_log(&self, hook: fn(&str, &str)) {
         // A peer that has stopped logs nothing.
         let _ = self.calls.send(Call::OnLog(hook));
     }

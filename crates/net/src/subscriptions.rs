@@ -127,7 +127,8 @@ impl Net {
     }
 
     /// Publishes a transient publication if that needs no waiting, and then empties `publication`.
-    pub(crate) fn publish_now(&self, publication: &mut Publication) -> Option<usize> {
+    #[doc(hidden)]
+    pub fn publish_now(&self, publication: &mut Publication) -> Option<usize> {
         // If the peer is stopping, the driver collects the batch even if this send fails.
         let announce = || drop(self.calls.send(Call::Batch(self.next_tag())));
         (!self.calls.is_closed()).then(|| self.batches.offer(&mut publication.0, announce))?

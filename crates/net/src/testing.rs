@@ -24,7 +24,7 @@
 //! });
 //! ```
 
-mod conformance;
+pub(crate) mod conformance;
 mod load;
 mod mock;
 

@@ -9,7 +9,6 @@ mod topologies;
 use std::cell::RefCell;
 use std::time::Duration;
 
-use peerglass_net::internal::NetExt;
 use peerglass_net::subscriptions::Subscriber;
 use peerglass_net::{Config, Net, Tier, TransportInfo, World};
 

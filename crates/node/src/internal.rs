@@ -8,7 +8,7 @@ pub mod interfaces {
 }
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use libp2p::PeerId;
@@ -20,17 +20,18 @@ use peerglass_store::{Cid, ImportOptions, StorageError};
 
 use crate::codes::Codes;
 use crate::content::{Get, Progress, Shared};
-use crate::error::{FindValueError, GetError, ShareError, StartError, Stopped};
+use crate::error::{FindValueError, GetError, ShareError, Stopped};
 use crate::invitation::Invitation;
 use crate::node::Node;
-use crate::options::Options;
 use crate::published::Publication;
 use crate::rate::Limit;
 use crate::status::PeerInfo;
 
 pub use crate::content::{Available, Shortfall};
+pub use crate::nat::HostPort;
 pub use crate::resolve::Arrival;
 pub use crate::status::Uploads;
+pub use crate::swarm::quic::loopback_addresses;
 pub use peerglass_offers::internal::CodeExt;
 
 expose! {
@@ -89,11 +90,6 @@ expose! {
             providers: Vec<PeerInfo>,
             quiet: Duration,
         ) -> impl Future<Output = Result<BTreeMap<PeerId, BTreeSet<Cid>>, Stopped>>;
-        fn start_as(
-            options: Options,
-            anywhere: bool,
-            home: Option<PathBuf>,
-        ) -> impl Future<Output = Result<Node, StartError>>;
     }
 }
 

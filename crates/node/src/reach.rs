@@ -35,9 +35,6 @@ use peerglass_core::Peer;
 use crate::scope::{Scope, ip_of, is_global};
 use crate::way::relay_of;
 
-#[doc(hidden)]
-pub use crate::nat::HostPort;
-
 /// The maximum number of remembered addresses at which a NAT forwards to this node.
 const MAX_FORWARDED: usize = 8;
 

@@ -66,7 +66,8 @@ impl Node {
     /// Like [`Node::start`]. A node for codes that work `anywhere` has a throwaway identity, and
     /// uses the IPFS network only for their rendezvous and for relays (`driver::dht_filter`). Peers
     /// of that network are cached in `home`, by default the node's directory.
-    pub(crate) async fn start_as(
+    #[doc(hidden)]
+    pub async fn start_as(
         mut options: Options,
         anywhere: bool,
         home: Option<PathBuf>,

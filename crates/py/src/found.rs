@@ -11,7 +11,6 @@ use peerglass_archive::Recording;
 use peerglass_check::path::Detail;
 use peerglass_check::{InjectedFault, Moment, path};
 use peerglass_core::codec::Codec;
-use peerglass_core::internal::ShowExt;
 use peerglass_core::{Peer, PeerKeys, Show, Shown, Time};
 use peerglass_trace::replay::COUNTEREXAMPLE;
 use peerglass_trace::{Capture, Cause, DropCause, Journal, RunHeader, What};

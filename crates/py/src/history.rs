@@ -5,7 +5,6 @@ use std::cell::OnceCell;
 use std::path::PathBuf;
 
 use peerglass_archive::Recorded;
-use peerglass_history::internal::HistoryExt;
 use peerglass_history::{
     Checker, Consistency, DEFAULT_STEPS, Datatype, Model, Operation, Outcome, Step, Verdict,
     check_model,

@@ -146,7 +146,7 @@ mod _native {
     use super::settings::Settings;
     #[pymodule_export]
     use super::simulate::{
-        builtin_laws, check_expected, check_scenario, decode, expand_fault, is_saved_case,
+        builtin_invariants, check_expected, check_scenario, decode, expand_fault, is_saved_case,
         protocol_names, scenario_to_toml, simulate,
     };
     #[pymodule_export]

@@ -25,7 +25,6 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::maybe_done;
 use peerglass_core::internal::{pasted, redact};
-use peerglass_net::internal::NetExt;
 use peerglass_net::{
     AskError, Card, Message, Net, Payload, PublicKey, Request, SendError, Sent, Unanswered, Unsent,
 };

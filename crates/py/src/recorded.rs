@@ -10,7 +10,7 @@ use arrow_array::{
     ArrayRef, BooleanArray, Int64Array, StringArray, UInt32Array, UInt64Array,
     builder::StringBuilder,
 };
-use peerglass_archive::internal::{RecordedExt, RunExt};
+use peerglass_archive::internal::RunExt;
 use peerglass_archive::{Batch, RecordedError, Run};
 use peerglass_core::{Peer, Time};
 use peerglass_trace::export::{self, Format, Options};

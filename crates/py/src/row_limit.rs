@@ -5,7 +5,6 @@
 
 use std::path::PathBuf;
 
-use peerglass_archive::internal::RunExt;
 use peerglass_archive::{ReadError, Run};
 use peerglass_lab::memory;
 use peerglass_trace::Filter;

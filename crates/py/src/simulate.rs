@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use peerglass_archive::Recording;
 use peerglass_core::{Key, Time};
 use peerglass_lab::expect::{Expectation, Unmet};
-use peerglass_lab::internal::{Outcomes, set_link_latencies};
+use peerglass_lab::internal::{Outcomes, ScenarioExt, set_link_latencies};
 use peerglass_lab::invariants::Invariants;
 use peerglass_lab::scenario::{ScenarioError, short_forms};
 use peerglass_lab::stepping::sharing_row;
@@ -106,8 +106,13 @@ fn parse(
     Ok(scenario)
 }
 
-/// Returns the exception for an error in `text`. A scenario that was built from arguments has no
-/// file in which to look the line up, so the line is quoted.
+/// Returns whether `file` stands for a scenario that was built from arguments. Its user has no file
+/// in which to look a line up.
+fn is_placeholder(file: &Path) -> bool {
+    file == Path::new("scenario.toml")
+}
+
+/// Returns the exception for an error in `text`. It quotes the line of a scenario without a file.
 fn invalid(why: &ScenarioError, text: &str) -> PyErr {
     let (file, line) = match why {
         ScenarioError::Syntax { file, line, .. } => (file, *line),
@@ -116,7 +121,7 @@ fn invalid(why: &ScenarioError, text: &str) -> PyErr {
         _ => return raise("use the scenario", why),
     };
     match text.lines().nth(line.saturating_sub(1)) {
-        Some(quoted) if file == Path::new("scenario.toml") => PeerglassError::new_err(format!(
+        Some(quoted) if is_placeholder(file) => PeerglassError::new_err(format!(
             "cannot use the scenario: {why}\nline {line} of `to_toml()` is: {quoted}"
         )),
         _ => raise("use the scenario", why),
@@ -148,7 +153,7 @@ pub(crate) fn check_expected(text: String, file: PathBuf, protocol: Option<Setup
 
 /// Returns the name and the statement of each invariant of a scenario's built-in protocol.
 #[pyfunction]
-pub(crate) fn builtin_laws(
+pub(crate) fn builtin_invariants(
     text: String,
     file: PathBuf,
 ) -> PyResult<Vec<(&'static str, &'static str)>> {
@@ -156,7 +161,7 @@ pub(crate) fn builtin_laws(
     let name = scenario.protocol.map(|it| it.name());
     let rows = peerglass_catalog::protocols();
     let row = rows.iter().find(|row| Some(row.name()) == name);
-    Ok(row.unwrap_or(&rows[0]).law_statements())
+    Ok(row.unwrap_or(&rows[0]).invariant_statements())
 }
 
 /// Runs a scenario and records it into `folder`, with its summary. Returns the invariant violation,
@@ -226,14 +231,11 @@ pub(crate) fn simulate(
 
 /// Warns of settings that have no effect, and rejects a scenario that does not fit into memory.
 pub(crate) fn preflight(scenario: &Scenario, force: bool) -> PyResult<()> {
-    for text in scenario.warnings() {
-        // A scenario that was made of arguments has no file in which to look the line up.
-        let located = text.strip_prefix("scenario.toml:");
-        warn(
-            located
-                .and_then(|rest| rest.split_once(": "))
-                .map_or(&text, |parts| parts.1),
-        )?;
+    for unused in scenario.unused_keys() {
+        match unused {
+            ScenarioError::Meaning { file, message, .. } if is_placeholder(&file) => warn(&message),
+            located => warn(&located.to_string()),
+        }?;
     }
     if !force {
         memory::check(scenario)

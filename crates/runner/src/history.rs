@@ -9,7 +9,6 @@ use std::error::Error;
 use std::path::Path;
 
 use peerglass_archive::Recorded;
-use peerglass_history::internal::HistoryExt;
 use peerglass_history::{Datatype, History, Verdict};
 use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::{Replay, Selection};

@@ -18,7 +18,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_archive::Recorded;
-use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Time;
 use peerglass_lab::runner::Runner;
 use peerglass_lab::stepping::Controls;

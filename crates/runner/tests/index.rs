@@ -4,7 +4,6 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use peerglass_archive::internal::{RecordedExt, RunExt};
 use peerglass_archive::{Recorded, Recording, Run};
 use peerglass_catalog::protocols;
 use peerglass_core::describe::Step;

@@ -4,7 +4,6 @@ use std::fmt::Debug;
 use std::path::Path;
 use std::time::Duration;
 
-use peerglass_archive::internal::{RecordedExt, RunExt};
 use peerglass_archive::{OperationAt, Recorded};
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_lab::hunt::Drawing;

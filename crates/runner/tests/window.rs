@@ -4,10 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use peerglass_archive::Recorded;
-use peerglass_archive::internal::RecordedExt;
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_lab::Scenario;
-use peerglass_lab::internal::ScenarioExt;
 use peerglass_runner::{Options, Window, record_violation, run, run_window};
 use peerglass_trace::anomalies::Kind as Anomaly;
 use peerglass_trace::filter::Look;

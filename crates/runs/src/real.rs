@@ -144,7 +144,7 @@ impl Cluster {
         for (me, at) in (0..peers).zip(homes) {
             let mut options = Options::new(&at);
             // QUIC if it works: one socket for any number of connections.
-            options.listen = Vec::from_iter(peerglass_node::swarm::loopback_addresses().pop());
+            options.listen = Vec::from_iter(peerglass_node::internal::loopback_addresses().pop());
             options.server = Some(false);
             options.group = group.clone();
             if recorded {

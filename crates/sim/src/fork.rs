@@ -66,8 +66,9 @@ impl<P: Protocol, H, R: Recorder> Simulation<P, H, R> {
     ///
     /// # Panics
     /// If an action of [`Simulation::do_at`] is pending, because its type names the recorder's.
+    #[doc(hidden)]
     #[must_use]
-    pub(crate) fn with_recorder<S: Recorder>(mut self, recorder: S) -> Simulation<P, H, S> {
+    pub fn with_recorder<S: Recorder>(mut self, recorder: S) -> Simulation<P, H, S> {
         let log = self.log.with(recorder);
         let mut actions = VecDeque::new();
         for shard in &mut self.shards {

@@ -62,7 +62,6 @@ expose! {
     {
         #[must_use]
         fn records(&self) -> u64;
-        fn with_recorder<S: Recorder>(self, recorder: S) -> Simulation<P, H, S>;
     }
 }
 

@@ -11,6 +11,7 @@
 use core::any::Any;
 use std::borrow::Cow;
 
+use peerglass_core::internal::stored_text::PANIC;
 use peerglass_core::{Peer, Protocol, Time};
 use peerglass_record::internal::{JournalExt, SYBIL};
 use peerglass_record::{Cause, Recorder, What};
@@ -191,9 +192,6 @@ pub fn said(panic: &(dyn Any + Send)) -> Option<&str> {
         .copied()
         .or_else(|| panic.downcast_ref::<String>().map(String::as_str))
 }
-
-/// The prefix of the crash reason for a panic.
-pub(crate) const PANIC: &str = "panic: ";
 
 /// The maximum number of panics to keep. Later ones rarely add information.
 const MAX_PANICS: usize = 16;

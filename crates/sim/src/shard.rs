@@ -15,6 +15,7 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
+use peerglass_core::internal::ShownExt;
 use peerglass_core::{
     Ahead, Effect, Operation, Peer, PeerKeys, Protocol, Save, Shown, Sink, Time, Told, prefetch,
     prefetch_lines,

@@ -6,7 +6,6 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 
-use peerglass_core::internal::ShowExt;
 use peerglass_core::{Peer, PeerKeys, Protocol, Show, Shown, Time};
 use peerglass_record::internal::JournalExt;
 use peerglass_record::{Cause, Journal, Recorder};

@@ -8,7 +8,7 @@ use core::time::Duration;
 use crate::common::{Sim, arrivals, heard_by, ms, send_many, world};
 use peerglass_core::{Peer, Time};
 use peerglass_record::{Totals, What};
-use peerglass_sim::internal::{InFlight, RecordedSimulationExt};
+use peerglass_sim::internal::InFlight;
 use peerglass_sim::{
     Access, Link, LinkFault, LinkRule, Network, PeerFault, PeerSet, Stop, Transport,
 };

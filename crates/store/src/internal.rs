@@ -8,7 +8,7 @@ use peerglass_core::{Name, Saved, expose};
 
 use crate::Cid;
 use crate::disk::DiskStore;
-use crate::download::{Download, DownloadError, Finished, PartCheck, Scope};
+use crate::download::{Download, PartCheck};
 use crate::error::StorageError;
 use crate::import::{Excludes, ImportError, ImportOptions, Imported, Progress};
 use crate::saved::{SavedError, SavedFile};
@@ -41,9 +41,6 @@ expose! {
     pub trait DownloadExt for Download {
         #[must_use]
         fn overwritten(&self) -> Vec<PathBuf>;
-        fn finish_available(&self) -> Result<(Finished, Vec<PathBuf>), DownloadError>;
-        #[must_use]
-        fn with_scope(self, scope: Scope) -> Download;
     }
 }
 

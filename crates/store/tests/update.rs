@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use peerglass_store::download::Reason;
-use peerglass_store::internal::DownloadExt;
 use peerglass_store::update::{
     Bin, Change, Origin, Outcome, Records, Tree, Undone, Update, UpdateError, Walk, undo,
 };

@@ -18,7 +18,12 @@ pub use crate::replay::build::logged::{horizon, is_key_record};
 pub use crate::replay::history::Bar;
 pub use crate::replay::html::player_source;
 pub use crate::replay::logged::LoggedReplay;
+pub use crate::replay::tables::PARTIAL_RUN;
 pub use peerglass_record::internal::*;
+
+/// A filter for the records that give a [`Topology`] its roles, whose contents are needed.
+pub const ROLES: &str =
+    "((kind == event && type == mode) || (kind == step && proto == state && type == role))";
 
 expose! {
     pub trait RangesExt for Ranges {
@@ -45,12 +50,6 @@ expose! {
         #[must_use]
         fn has_peer(&self, peer: Peer) -> bool;
         fn draw(&mut self, peer: Peer, span: (f64, Option<f64>), draw: impl FnOnce(&mut Show<'_>));
-        fn present(
-            &mut self,
-            captions: Option<Vec<(f64, String)>>,
-            opening: Option<f64>,
-            picture: Option<&str>,
-        );
     }
 }
 

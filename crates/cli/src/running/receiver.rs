@@ -1,7 +1,7 @@
 //! The commands that a sender prints for the receiver, who may have no settings file.
 
 use peerglass_files::Network;
-use peerglass_node::reach::HostPort;
+use peerglass_node::internal::HostPort;
 use peerglass_node::{Reach, Ticket};
 
 use super::Nodes;

@@ -9,6 +9,9 @@ use core::time::Duration;
 
 use crate::Peer;
 
+/// The prefix of the reason for a crash that a panic has caused.
+pub const PANIC: &str = "panic: ";
+
 /// A link fault: "cut from {p0} to {p1-p4}". The suffix " is over" marks the end of the fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkText<Effect, Side> {

@@ -158,7 +158,8 @@ impl Show<'_> {
     }
 
     /// Sets the number of peers in a simulation, so that drawings of unknown peers are refused.
-    pub(crate) fn set_peers(&mut self, peers: usize) {
+    #[doc(hidden)]
+    pub fn set_peers(&mut self, peers: usize) {
         self.checks.peers = Some(peers);
     }
 

@@ -11,7 +11,7 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::Path;
 use std::time::Duration;
 
-use peerglass_node::reach::HostPort;
+use peerglass_node::internal::HostPort;
 use peerglass_node::{Multiaddr, Network, PeerInfo};
 
 use super::file;

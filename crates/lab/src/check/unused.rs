@@ -6,7 +6,7 @@
 use crate::interface::Feature;
 use crate::scenario::{
     BandwidthSpec, Behaviour, BlockOrder, Fault, Item, JoinSpec, LatencySpec, Lie, MODEL,
-    NetworkSpec, Operation, PeerFaultSpec, Scenario, SpreadSpec, Table, Transport,
+    NetworkSpec, Operation, PeerFaultSpec, Scenario, ScenarioError, SpreadSpec, Table, Transport,
 };
 
 impl Scenario {
@@ -14,6 +14,11 @@ impl Scenario {
     /// simulation.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
+        texts(&self.unused_keys())
+    }
+
+    /// Returns [`Scenario::warnings`] with their positions and messages apart.
+    pub(crate) fn unused_keys(&self) -> Vec<ScenarioError> {
         let mut unused = Unused::of(self);
         unused.by_protocol();
         unused.in_network();
@@ -58,14 +63,18 @@ impl Scenario {
         let why = "the real network decides the order of events";
         unused.report(Table::TOP, &[order], why);
         unused.report(Table::only(MODEL), &[("fifo", self.model().fifo)], why);
-        unused.warnings
+        texts(&unused.warnings)
     }
+}
+
+fn texts(warnings: &[ScenarioError]) -> Vec<String> {
+    warnings.iter().map(ScenarioError::to_string).collect()
 }
 
 /// Collects the warnings of one scenario.
 struct Unused<'a> {
     scenario: &'a Scenario,
-    warnings: Vec<String>,
+    warnings: Vec<ScenarioError>,
 }
 
 impl<'a> Unused<'a> {
@@ -220,7 +229,7 @@ impl<'a> Unused<'a> {
         for (key, _) in keys.iter().filter(|(_, is_set)| *is_set) {
             let message = format!("`{key}` has no effect: {why}");
             let located = self.scenario.origin.error(table, key, message);
-            self.warnings.push(located.to_string());
+            self.warnings.push(located);
         }
     }
 }

@@ -228,7 +228,7 @@ impl Adapter for Files {
         invariants::NAMES
     }
 
-    fn law_statements() -> Vec<(&'static str, &'static str)> {
+    fn invariant_statements() -> Vec<(&'static str, &'static str)> {
         invariants::statements()
     }
 

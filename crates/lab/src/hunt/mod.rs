@@ -258,7 +258,7 @@ pub fn invariant_names(
     let general = GENERAL.iter().filter(|name| is_hunt || **name == "panic");
     let own = match is_hunt {
         true => scenario.registry_entry().laws(),
-        false => scenario.registry_entry().state_laws(),
+        false => scenario.registry_entry().state_invariants(),
     };
     let all = own.iter().chain(general).copied();
     all.filter(|name| invariants.wants(name)).collect()

@@ -67,7 +67,7 @@ pub trait AnyProtocol: Sync + RefUnwindSafe {
 
     /// Returns the name and the statement of each of the protocol's own invariants.
     #[doc(hidden)]
-    fn law_statements(&self) -> Vec<(&'static str, &'static str)> {
+    fn invariant_statements(&self) -> Vec<(&'static str, &'static str)> {
         Vec::new()
     }
 
@@ -93,7 +93,7 @@ pub trait AnyProtocol: Sync + RefUnwindSafe {
 
     /// Returns the names of the invariants that the model checker can evaluate.
     #[doc(hidden)]
-    fn state_laws(&self) -> &'static [&'static str] {
+    fn state_invariants(&self) -> &'static [&'static str] {
         self.laws()
     }
 

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use peerglass_check::native::{Input, Life, Place};
-use peerglass_core::internal::ShowExt;
 use peerglass_core::{Describe, Effect, Peer, PeerKeys, Protocol, Time};
 use peerglass_sim::internal::record_state;
 use peerglass_sim::invariants::Shown;

@@ -4,7 +4,6 @@
 //! each peer shows, and its events.
 
 use peerglass_core::describe::Step;
-use peerglass_core::internal::ShowExt;
 use peerglass_core::{Describe, PeerKeys, Protocol, Show, Time};
 use peerglass_sim::invariants::Shown;
 

@@ -321,7 +321,7 @@ fn select<'a>(
     options: &Options,
 ) -> Result<(Selected<'a>, Vec<&'static str>), SearchError> {
     let protocol = scenario.registry_entry();
-    let known = [protocol.state_laws(), &["panic"]].concat();
+    let known = [protocol.state_invariants(), &["panic"]].concat();
     if let Some(name) = options.laws.named().find(|name| !known.contains(name)) {
         return Err(SearchError::NoLaw {
             protocol: protocol.name(),

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use peerglass_agree::{Raft, raft};
-use peerglass_core::internal::ShowExt;
 use peerglass_core::{Peer, Protocol, Rng, Time, Value};
 use peerglass_overlay::swim::Status;
 use peerglass_overlay::{Swim, swim};

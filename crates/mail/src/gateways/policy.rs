@@ -182,7 +182,7 @@ pub enum FederationError {
     #[error("the federation has no inside: set `inside_carriers` or `inside_peers`")]
     NoInside,
     /// The peer has no transport of this name.
-    #[error("the federation names the carrier {0:?}, which this peer does not have")]
+    #[error("the federation names the transport {0:?}, which this peer does not have")]
     Carrier(String),
     /// A pattern is malformed.
     #[error(

@@ -62,8 +62,9 @@ impl Mail {
     /// Makes a peer that has not started yet report a message from an unknown peer only if the body
     /// of the message or request begins with `pass`. The application can then admit the holders of
     /// a secret without adding every unknown peer to read it. The pass is saved.
+    #[doc(hidden)]
     #[must_use]
-    pub(crate) fn with_pass(mut self, pass: &[u8; 16]) -> Self {
+    pub fn with_pass(mut self, pass: &[u8; 16]) -> Self {
         self.identity.pass = Some(Key::of(pass));
         self
     }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use peerglass_core::{Peer, Protocol, Rng, Saved};
-use peerglass_mail::internal::MailExt;
 use peerglass_mail::{Command, Config, Event, Frame, Mail, Message, State, Strangers};
 
 use crate::pair::{ALICE, BOB, Pair};

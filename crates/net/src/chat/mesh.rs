@@ -205,9 +205,8 @@ impl MeshChat {
     }
 
     /// Returns the key of the one known peer that `name` means.
-    #[doc(hidden)]
     #[must_use]
-    pub fn find(&self, name: &str) -> Option<PublicKey> {
+    pub(crate) fn find(&self, name: &str) -> Option<PublicKey> {
         self.account.find(name).ok()
     }
 

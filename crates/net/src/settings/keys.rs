@@ -133,7 +133,8 @@ impl Settings {
     }
 
     /// Applies the keys of a settings file that are given as a JSON object, for Python's `open`.
-    pub(crate) fn arguments(self, json: &str) -> Result<Self, SettingsError> {
+    #[doc(hidden)]
+    pub fn arguments(self, json: &str) -> Result<Self, SettingsError> {
         let keys = serde_json::from_str(json).or_else(|_| {
             // JSON is YAML, whose errors name the key. The position means nothing to the caller.
             from_yaml(json).map_err(|error| SettingsError::Syntax {

@@ -163,17 +163,16 @@ impl Conformance {
             }
         }
     }
+}
 
-    /// Applies [`Rule::NonBlocking`] to the durations of named calls that a language binding has
-    /// measured on another thread.
-    #[doc(hidden)]
-    pub fn check_blocking(
-        durations: impl IntoIterator<Item = (String, Duration)>,
-    ) -> Result<(), Violation> {
-        let calls = Calls::default();
-        for (name, lasted) in durations {
-            calls.add(&name, lasted);
-        }
-        calls.check()
+/// Applies [`Rule::NonBlocking`] to the durations of named calls that a language binding has
+/// measured on another thread.
+pub fn check_blocking(
+    durations: impl IntoIterator<Item = (String, Duration)>,
+) -> Result<(), Violation> {
+    let calls = Calls::default();
+    for (name, lasted) in durations {
+        calls.add(&name, lasted);
     }
+    calls.check()
 }

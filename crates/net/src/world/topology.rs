@@ -89,7 +89,10 @@ impl World {
         let peer = self.peer(name);
         let number = self.topology.transport(transport);
         let has_it = self.topology.transports(peer).contains(&number);
-        assert!(has_it, "{name} was opened without the carrier {transport}");
+        assert!(
+            has_it,
+            "{name} was opened without the transport {transport}"
+        );
         number
     }
 
@@ -247,7 +250,7 @@ impl Topology {
     pub(super) fn transport(&self, name: &str) -> u8 {
         let names = Vec::from_iter(self.lock().links.iter().map(|link| link.about.name.clone()));
         let Some(number) = names.iter().position(|known| known == name) else {
-            panic!("no carrier is called {name}: there are {names:?}");
+            panic!("no transport is called {name}: there are {names:?}");
         };
         number as u8
     }

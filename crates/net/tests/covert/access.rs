@@ -4,7 +4,6 @@ use std::process::Stdio;
 
 use data_encoding::{BASE64URL_NOPAD, HEXLOWER};
 use peerglass_net::connect::{ErrorKind, Target};
-use peerglass_net::internal::SettingsExt;
 use peerglass_net::transports::covert::CovertError;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, BufReader};

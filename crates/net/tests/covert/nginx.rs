@@ -14,8 +14,6 @@ use data_encoding::BASE64URL_NOPAD;
 use serde_json::json;
 use tokio::process::Command;
 
-use peerglass_net::internal::SettingsExt;
-
 use super::sessions::{conform, survive_cuts};
 use super::*;
 

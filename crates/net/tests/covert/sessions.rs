@@ -9,7 +9,6 @@
 use std::task::Poll;
 
 use peerglass_net::Address;
-use peerglass_net::internal::SettingsExt;
 use peerglass_net::testing::Conformance;
 use peerglass_net::transports::Hub;
 use serde_json::json;

@@ -3,7 +3,6 @@
 use std::sync::{Arc, Mutex};
 use std::task::{Context, Poll, Waker};
 
-use peerglass_net::internal::NetExt;
 use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::transports::Hub;
 use peerglass_net::{Address, Message, Net, Priority, Settings, Signal, Transport, TransportInfo};

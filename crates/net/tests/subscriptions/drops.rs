@@ -3,7 +3,6 @@
 use std::cell::{Cell, RefCell};
 
 use peerglass_net::Net;
-use peerglass_net::internal::NetExt;
 
 thread_local!(static DROPS: Cell<Drops> = Cell::default());
 thread_local!(static LINES: RefCell<Vec<String>> = RefCell::default());

@@ -8,7 +8,6 @@ use std::time::Duration;
 use futures::future::{Either, join, select};
 use peerglass_core::Rng;
 use peerglass_mail::{Config, Frame, Tier, TransportInfo};
-use peerglass_net::internal::NetExt;
 use peerglass_net::subscriptions::{Publication, Subscribe};
 use peerglass_net::testing::Packet;
 use peerglass_net::{Id, Message, Net, TransportFault, World};

@@ -4,7 +4,6 @@ use std::os::unix::fs::PermissionsExt;
 
 use peerglass_net::Settings;
 use peerglass_net::connect::Mode;
-use peerglass_net::internal::SettingsExt;
 use peerglass_net::transports::{Tor, TorOptions};
 
 use super::fake::{FakeTor, PASSWORD};

@@ -67,8 +67,6 @@ pub(crate) use driven::Driven;
 pub use handler::{OpenError, Refusal};
 pub(crate) use mdns6::Mdns6;
 pub(crate) use quic::Shutdown;
-#[doc(hidden)]
-pub use quic::loopback_addresses;
 pub use routers::RouterEvent;
 pub use security::Clock;
 pub use substream::Substream;

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use futures::FutureExt;
 use futures::future::{AbortHandle, BoxFuture, Shared, abortable};
-use peerglass_net::internal::NetExt;
 use peerglass_net::subscriptions::{Publication, Subscribe, Subscriber, TopicError};
 use peerglass_net::{Message, Net};
 use pyo3::prelude::*;

@@ -47,5 +47,5 @@ fn check_transport(
 fn check_blocking(steps: Vec<(String, f64)>) -> Verdict {
     let steps = steps.into_iter();
     let steps = steps.map(|(name, lasted)| (name, Duration::from_secs_f64(lasted)));
-    verdict(Conformance::check_blocking(steps))
+    verdict(peerglass_net::internal::check_blocking(steps))
 }

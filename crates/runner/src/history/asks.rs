@@ -6,9 +6,7 @@
 use std::collections::BTreeMap;
 
 use peerglass_archive::Recorded;
-use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Value as Field;
-use peerglass_history::internal::HistoryExt;
 use peerglass_history::{Datatype, History, Value};
 use peerglass_trace::{Kind, Row};
 use serde::{Deserialize, Serialize};

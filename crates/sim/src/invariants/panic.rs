@@ -5,10 +5,10 @@
 //! continues. With this invariant the run stops, and its last record is the crash.
 
 use peerglass_core::Protocol;
+use peerglass_core::internal::stored_text::PANIC;
 use peerglass_record::{Record, What};
 
 use super::{Breach, Invariant, Verdict};
-use crate::lifecycle::PANIC;
 
 /// The invariant that no handler of a protocol or of a local application panics.
 #[derive(Clone, Copy, Debug, Default)]

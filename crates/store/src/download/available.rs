@@ -15,7 +15,8 @@ use crate::paths::under;
 impl Download {
     /// As [`Download::finish`], but delivers a directory without the entries that lack blocks, and
     /// returns their paths. A single file that lacks blocks is [`DownloadError::Incomplete`].
-    pub(crate) fn finish_available(&self) -> Result<(Finished, Vec<PathBuf>), DownloadError> {
+    #[doc(hidden)]
+    pub fn finish_available(&self) -> Result<(Finished, Vec<PathBuf>), DownloadError> {
         self.find_all()?;
         let finished = self.finish_after(skip_unavailable)?;
         let state = self.lock();

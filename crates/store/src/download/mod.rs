@@ -262,8 +262,9 @@ impl Download {
     }
 
     /// Sets the scope of a download that has just begun.
+    #[doc(hidden)]
     #[must_use]
-    pub(crate) fn with_scope(mut self, scope: Scope) -> Self {
+    pub fn with_scope(mut self, scope: Scope) -> Self {
         let mut state = self.lock();
         state.plan.only.clone_from(&scope.only);
         state.output.may_add |= scope.may_add;

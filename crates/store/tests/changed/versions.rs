@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use peerglass_store::disk::RootKind;
-use peerglass_store::internal::DownloadExt;
 
 use super::*;
 

@@ -49,4 +49,4 @@ pub use build::{LiveRows, index};
 pub use model::{Frame, Replay};
 pub use tables::Cursor;
 #[doc(hidden)]
-pub use tables::{COUNTEREXAMPLE, LAW_BROKEN, PARTIAL_RUN};
+pub use tables::{COUNTEREXAMPLE, LAW_BROKEN};

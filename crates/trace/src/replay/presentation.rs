@@ -1,6 +1,5 @@
 //! An author's additions to a replay: captions, an opening and drawings (`docs/drawings.md`).
 
-use peerglass_core::internal::ShowExt;
 use peerglass_core::{Peer, PeerKeys, Show, Shown, Time};
 
 use super::build;
@@ -12,7 +11,8 @@ impl Replay {
     /// Sets the captions (in time order), the opening moment and the main view, where given.
     /// `picture` names the view that is drawn largest, such as `network`. If the name is unknown,
     /// the view is chosen from the kinds of drawings in the replay.
-    pub(crate) fn present(
+    #[doc(hidden)]
+    pub fn present(
         &mut self,
         captions: Option<Vec<(f64, String)>>,
         opening: Option<f64>,

@@ -16,7 +16,6 @@ pub const LAW_BROKEN: &str = "law_broken";
 pub const COUNTEREXAMPLE: &str = "counterexample";
 
 /// The start of the warning about a partial run. The replay format stores warnings as text.
-#[doc(hidden)]
 pub const PARTIAL_RUN: &str = "The run is partial";
 
 /// Blocks that arrive less than this many seconds apart count as one, or the rate would spike.
@@ -358,7 +357,7 @@ pub(crate) struct Progress {
     /// The binary logarithm of the distance from the closest known peer to the target.
     pub(crate) distance: Option<f64>,
     pub(crate) shortlist: Vec<u32>,
-    /// One letter for each peer of the shortlist: `h` (not yet queried), `w` (waiting), `s` (slow),
+    /// One letter for each peer of the shortlist: `h` (unasked), `w` (asked), `s` (slow),
     /// `a` (answered) or `f` (failed).
     pub(crate) states: String,
 }

@@ -166,11 +166,6 @@ pub enum Change {
 }
 
 impl Topology {
-    /// A filter for the records that give roles, whose contents are needed.
-    #[doc(hidden)]
-    pub const ROLES: &'static str =
-        "((kind == event && type == mode) || (kind == step && proto == state && type == role))";
-
     /// Adds to the traffic from one peer to another, if traffic is counted.
     pub(crate) fn count_traffic(&mut self, from: Peer, to: Peer, messages: u64, bytes: i64) {
         if self.counts_traffic {

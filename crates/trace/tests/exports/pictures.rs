@@ -5,7 +5,6 @@ use std::process::Command;
 
 use peerglass_core::{Key, Peer, Value};
 use peerglass_trace::Row;
-use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::{Builder, COUNTEREXAMPLE, Cursor, LAW_BROKEN, Replay, Selection};
 use test_support::outside;
 

@@ -153,7 +153,7 @@ async fn start(dir: &Path, data_dirs: &DataDirs, nodes: &mut Vec<Node>) -> Resul
     for i in 0..NODES {
         let mut options = Options::new(data_dirs.0.join(i.to_string()));
         options.network = Network::Private;
-        options.listen = peerglass_node::swarm::loopback_addresses();
+        options.listen = peerglass_node::internal::loopback_addresses();
         options.bootstrap = bootstrap.clone();
         options.recorder =
             Some(recorder(dir, i).while_doing(|| format!("write records into {}", dir.display()))?);

@@ -5,7 +5,6 @@ use std::path::Path;
 use peerglass_archive::{Recorded, WholeFile};
 use peerglass_lab::Scenario;
 use peerglass_runs::{Options, replay_of};
-use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::Selection;
 
 use crate::failure::{Failure, While, of_run};

@@ -1,7 +1,6 @@
 //! The causes and effects of a record.
 
 use peerglass_archive::OperationAt;
-use peerglass_archive::internal::RecordedExt;
 use peerglass_trace::follow::{self, End, Follow, Until};
 use peerglass_trace::{Row, Walk};
 

@@ -9,7 +9,8 @@ use std::time::Duration;
 use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Time;
 use peerglass_trace::export::ExportError;
-use peerglass_trace::replay::{Cursor, PARTIAL_RUN, Replay, ReplayError, Selection};
+use peerglass_trace::internal::PARTIAL_RUN;
+use peerglass_trace::replay::{Cursor, Replay, ReplayError, Selection};
 
 use crate::args::{Export, InspectArgs, ReplayFormat};
 use crate::destination::Destination;

@@ -7,7 +7,6 @@ mod series;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use peerglass_archive::internal::RecordedExt;
 use peerglass_core::{Key, KeySeed, Peer, Time};
 use peerglass_trace::Source;
 use peerglass_trace::export::ExportError;

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use peerglass_node::internal::NodeExt;
 use peerglass_node::{Node, Options, StartError};
 use peerglass_store::{OpenError, private};
 use tokio::time::Instant;

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use libp2p::relay::STOP_PROTOCOL_NAME;
 use peerglass_node::codes::{Item, Parcel};
-use peerglass_node::internal::NodeExt;
 use peerglass_node::profile::BITSWAP;
 use peerglass_node::way::is_relayed;
 use peerglass_node::{Network, Node, identity};

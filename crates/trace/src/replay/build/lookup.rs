@@ -3,7 +3,7 @@
 //! Kademlia records its shortlist in the steps that change it, and a `query` step for each request.
 //! Chord records an `ask` step for each request, so its shortlist is the path so far, latest first.
 //!
-//! The column `states` has one character for each peer of the shortlist, such as `w` (waiting), `a`
+//! The column `states` has one character for each peer of the shortlist, such as `w` (asked), `a`
 //! (answered) or `f` (failed).
 
 use peerglass_core::{Key, Peer, Value};

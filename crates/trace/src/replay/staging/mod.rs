@@ -5,8 +5,8 @@
 //!
 //! A *drawing* is a shape that a protocol or an author has declared. A *cursor* is a time with a
 //! record number, and a *turn* is an angle or a key's position on the ring, from 0 to 1. Each step
-//! of a lookup (a row of `progress`) gives every peer on its shortlist a state: `h` (not yet
-//! queried), `w` (waiting), `s` (slow), `a` (answered) or `f` (failed).
+//! of a lookup (a row of `progress`) gives every peer on its shortlist a state: `h` (unasked),
+//! `w` (asked), `s` (slow), `a` (answered) or `f` (failed).
 
 pub(super) mod lookups;
 pub(super) mod places;
