@@ -273,3 +273,13 @@ def test_reversing_sets_makes_no_call_for_each_item_of_a_large_state() -> None:
         sys.setprofile(earlier)
     assert next(calls) < 1000
     assert [*vars(peer)["deep"][0][0][0][0][0]["voters"]] == [2, 1]
+
+
+def test_reversing_sets_ends_on_data_whose_parts_refer_to_each_other() -> None:
+    peer, nodes = Detour(), [{} for _ in range(100)]
+    for node in nodes:
+        node.update(enumerate(nodes))
+    nodes[0]["voters"] = {1, 2}
+    vars(peer).update(nodes=nodes)
+    probes.reverse_sets(peer)
+    assert [*nodes[0]["voters"]] == [2, 1]

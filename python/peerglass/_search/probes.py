@@ -11,12 +11,12 @@ import dis
 import functools
 import gc
 import itertools
-import operator
 import pickle
 import random
 import sys
 from collections import deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from enum import Enum
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
@@ -32,7 +32,9 @@ from peerglass.protocol import Protocol
 
 # CPython's flag `Py_TPFLAGS_IMMUTABLETYPE`, which marks built-in classes.
 _IMMUTABLE_TYPE = 1 << 8
-_PLAIN = {type(None), bool, int, float, str, bytes, Peer, tuple, list, dict}
+_SCALARS = {type(None), bool, int, float, str, bytes, Peer}
+_SEQUENCES = {tuple, list}
+_PLAIN = {*_SCALARS, *_SEQUENCES, dict}
 _PLAIN_DEPTH = 4
 _CACHE = type(functools.cache(len))
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
@@ -71,11 +73,11 @@ def _convert(value: Any, old: type, new: type, seen: set[int]) -> Any:
     """Returns `value` with each container of type `old` in it replaced, in place if possible."""
     if type(value) is old:
         return new(value)
-    if _is_plain(value):
+    if type(value) in _SCALARS or id(value) in seen or _is_plain(value):
         return value
     if type(value) is tuple:
         return tuple(_convert(item, old, new, seen) for item in value)
-    if isinstance(value, dict | list | deque) and id(value) not in seen:
+    if isinstance(value, dict | list | deque):
         seen.add(id(value))
         items: Any = value
         for key in list(value) if isinstance(value, dict) else range(len(value)):
@@ -90,11 +92,18 @@ def _is_plain(value: Any) -> bool:
     """Returns whether `value` is shallow data without a set. It runs no Python code per item."""
     level = [value]
     for _ in range(_PLAIN_DEPTH):
-        if not _PLAIN.issuperset(map(type, level)):
-            return False
-        # A `Peer` refers to its class.
-        level = [*filter(functools.partial(operator.is_not, Peer), gc.get_referents(*level))]
-    return not level
+        kinds = set(map(type, level))
+        if kinds <= _SCALARS or not kinds <= _PLAIN:
+            return kinds <= _SCALARS
+        sequences, dicts = _distinct(level, _SEQUENCES), _distinct(level, {dict})
+        level = [*itertools.chain(*sequences, *map(dict.values, dicts))]
+    return False
+
+
+def _distinct(values: list[Any], kinds: AbstractSet[type]) -> Iterable[Any]:
+    """Returns each value of one of these types once, however many containers share it."""
+    chosen = [*itertools.compress(values, map(kinds.__contains__, map(type, values)))]
+    return dict(zip(map(id, chosen), chosen, strict=True)).values()
 
 
 def _keeps_attributes(value: Any) -> bool:
