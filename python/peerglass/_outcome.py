@@ -24,7 +24,7 @@ class Violation(NamedTuple):
 
     text: str
     brief: str
-    """`text` as the course shows it. Released programs match on what this leaves out."""
+    """The shorter text that the course prints. `text` stays, as released programs match on it."""
     invariant: str
     found: str
     """What was observed: for a Python function, the message of its assertion."""

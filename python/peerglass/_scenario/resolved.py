@@ -140,7 +140,7 @@ class Resolved:
         """Returns what each checked invariant of a built-in protocol states, by its name."""
         if self.protocol is not None or not self.has_builtin_invariants:
             return {}
-        return dict(_native.builtin_laws(self.to_toml(), self.file))
+        return dict(_native.builtin_invariants(self.to_toml(), self.file))
 
     def resumes(self, name: str) -> bool:
         """Returns whether downloads of the content `name` go on after a restart."""

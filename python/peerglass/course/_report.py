@@ -149,7 +149,10 @@ class Report:
         if self.violation is not None:
             notes = [fill(f"Note: {note}") for note in (*_stall(self.run), *self.gaps)]
             result = fill(f"Result: an invariant is VIOLATED in {covered}:")
-            return [result, self._violation.brief if self._violation else self.violation, *notes]
+            parts = self._violation
+            # `dataclasses.replace` can have given the report another text.
+            text = parts.brief if parts and parts.text == self.violation else self.violation
+            return [result, text, *notes]
         start = "Result: UNDECIDED after" if self.gaps else "Result: the invariants held in"
         lines = []
         if self._finding is not None:

@@ -263,9 +263,9 @@ def _report(scenario: Scenario, found: Found, covered: _coverage.Coverage) -> Re
         _coverage=covered,
     )
     if found.broken is not None:
-        if parts := found._finding().violation:
-            parts = parts._replace(brief=_counterexample(found, parts.brief))
         violation = _counterexample(found, str(found.broken))
+        if parts := found._finding().violation:
+            parts = parts._replace(text=violation, brief=_counterexample(found, parts.brief))
         return replace(report, violation=violation, run=found.run, _violation=parts)
     return replace(report, gaps=found.gaps or (("no run comes to rest",) if found else ()))
 
