@@ -3,6 +3,7 @@
 The mutants are those of `assignment verify`: one small change each, within a protocol's classes.
 Each replaces its file in a process of its own. A mutant that is `held` is printed: it is either
 equivalent to the original under the module's assumptions, or a hole in the searches.
+`--sample 12 --skip 24 --seed 65` chooses a sample on which the searches were not tuned.
 """
 
 import argparse
