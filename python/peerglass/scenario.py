@@ -213,7 +213,8 @@ class Scenario:
             new._keys.pop("open_ended", None)
         for key, value in changes.items():
             if key in ("invariants", "laws"):
-                new._laws = _invariants(value)
+                new._laws = _invariants(changes.get("invariants", ()))
+                new._laws += _invariants(changes.get("laws", ()))
             elif key in ("asks", "at_rest") and new._protocol is not None:
                 setattr(
                     new, f"_{key}", several(value, Ask) if key == "asks" else _invariants(value)
@@ -353,6 +354,7 @@ class Scenario:
                         file,
                         where,
                         again=_again or simulated.as_call(scenario.seed(seed), faults),
+                        is_as_written=scenario.text is not None,
                         protocol=protocol,
                         seed=seed,
                         capture=capture,

@@ -95,6 +95,7 @@ class Simulation:
             capture=capture,
             observe=observe,
             force=force,
+            is_as_written=resolved.text is not None,
             builtin_laws=resolved.has_builtin_invariants,
         )
         self.intercept = intercept

@@ -148,3 +148,27 @@ def test_a_filter_that_nothing_passes_in_a_running_simulation_is_warned_of() -> 
     assert len(sim.replay(filter="type == FIND_NODE").messages) > 0
     with pytest.warns(UserWarning, match="passes the filter `type == FIND_NOD`"):
         sim.replay(filter="type == FIND_NOD")
+
+
+@pytest.mark.parametrize("call", ["simulate", "start"])
+def test_a_warning_cites_only_a_line_that_the_user_wrote(call: str, tmp_path: Path) -> None:
+    file = tmp_path / "idle.toml"
+    file.write_text('peers = 2\nduration = "20 s"\nnetwork.buffer = "1 MB"\n')
+    scenario = pg.Scenario.from_file(file)
+    with pytest.warns(UserWarning, match="has no effect") as warned:
+        getattr(scenario, call)()
+        getattr(scenario.but(peers=3), call)()
+    places = [str(it.message).partition("`buffer`")[0] for it in warned]
+    assert places == [f"{file}:3: ", ""]
+    assert {it.filename for it in warned} == {__file__}
+
+
+def test_invariants_under_both_names_are_all_checked() -> None:
+    def fails(world):
+        raise AssertionError
+
+    def holds(world):
+        pass
+
+    for both in ({"invariants": fails, "laws": holds}, {"laws": fails, "invariants": holds}):
+        assert pg.Scenario(pg.Protocol, peers=2).but(**both).check(0)

@@ -281,9 +281,9 @@ pub(crate) struct SimArgs {
     /// Level of detail to record. Default: full, or summary with --check
     #[arg(long, value_enum)]
     pub(crate) capture: Option<Contents>,
-    /// Check invariants, and stop at the first violation and explain it. LAWS is a comma-separated
+    /// Check invariants, and stop at the first violation and explain it. NAMES is a comma-separated
     /// list of their names, which docs/reference/checking.md has for each protocol. Default: all
-    #[arg(long, value_name = "LAWS", num_args = 0..=1, default_missing_value = "all")]
+    #[arg(long, value_name = "NAMES", num_args = 0..=1, default_missing_value = "all")]
     #[arg(value_parser = peerglass_catalog::invariants)]
     pub(crate) check: Option<Invariants>,
     /// Run on real peers, over local sockets and in real time. With --out, write their records to
@@ -354,7 +354,7 @@ pub(crate) struct HuntArgs {
     pub(crate) byzantine: bool,
     /// Invariants to check: a comma-separated list of their names, which
     /// docs/reference/checking.md has for each protocol
-    #[arg(long, value_name = "LAWS", default_value = "all")]
+    #[arg(long, value_name = "NAMES", default_value = "all")]
     #[arg(value_parser = peerglass_catalog::invariants)]
     pub(crate) check: Invariants,
     /// Number of seeds to run in parallel. Default: the number of processors

@@ -19,7 +19,6 @@ use peerglass_lab::subject::{Subject, row};
 use peerglass_lab::{Findings, Runner, Scenario, memory};
 use peerglass_runner::internal::{ViolationRecord, store_outcomes};
 use peerglass_trace::{Capture, Recorder, RunHeader};
-use pyo3::exceptions::PyUserWarning;
 use pyo3::prelude::*;
 
 use crate::class::{Class, Current, Registered, Setup};
@@ -171,7 +170,7 @@ pub(crate) fn builtin_invariants(
 /// With `on_demand`, a run that can be repeated leaves `folder` empty. It goes to this callback
 /// instead, even if it is interrupted. The caller vouches that `protocol` has no side effects.
 #[pyfunction]
-#[pyo3(signature = (text, file, folder, *, again, seed = None, capture = "full", force = false, progress = None, protocol = None, builtin_laws = false, on_demand = None))]
+#[pyo3(signature = (text, file, folder, *, again, is_as_written, seed = None, capture = "full", force = false, progress = None, protocol = None, builtin_laws = false, on_demand = None))]
 #[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
 pub(crate) fn simulate(
     py: Python<'_>,
@@ -179,6 +178,7 @@ pub(crate) fn simulate(
     file: PathBuf,
     folder: PathBuf,
     again: &str,
+    is_as_written: bool,
     seed: Option<u64>,
     capture: &str,
     force: bool,
@@ -194,7 +194,7 @@ pub(crate) fn simulate(
         let _current = class.clone().map(Current::new);
         let number = holds_python.then_some(Current::NUMBER);
         let scenario = parse(text, &file, class.as_ref(), number)?;
-        preflight(&scenario, force)?;
+        preflight(&scenario, is_as_written, force)?;
         let seed = seed.unwrap_or(scenario.seed);
         let mut progress = Progress::new(&scenario, progress);
         let class = class.as_deref();
@@ -230,10 +230,15 @@ pub(crate) fn simulate(
 }
 
 /// Warns of settings that have no effect, and rejects a scenario that does not fit into memory.
-pub(crate) fn preflight(scenario: &Scenario, force: bool) -> PyResult<()> {
+/// A warning has a line only if the text `is_as_written` by the user, and not generated.
+pub(crate) fn preflight(scenario: &Scenario, is_as_written: bool, force: bool) -> PyResult<()> {
     for unused in scenario.unused_keys() {
         match unused {
-            ScenarioError::Meaning { file, message, .. } if is_placeholder(&file) => warn(&message),
+            ScenarioError::Meaning { file, message, .. }
+                if !is_as_written || is_placeholder(&file) =>
+            {
+                warn(&message)
+            }
             located => warn(&located.to_string()),
         }?;
     }
@@ -486,11 +491,10 @@ pub(crate) fn write_results(
         .map_err(|why| record_error(folder, &why))
 }
 
-/// Issues a Python warning at the line that called `Scenario.simulate`.
+/// Issues a Python warning at the line of the user's that has caused it.
 pub(crate) fn warn(text: &str) -> PyResult<()> {
     Python::attach(|py| {
-        let warnings = py.import("warnings")?;
-        let category = py.get_type::<PyUserWarning>();
-        warnings.call_method1("warn", (text, category, 2)).map(drop)
+        let module = py.import("peerglass._warn")?;
+        module.call_method1("warn", (text,)).map(drop)
     })
 }

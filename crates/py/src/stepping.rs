@@ -75,7 +75,7 @@ impl Stepper {
     /// Prepares a run that is recorded into `folder`. `observe` is the capture level that its
     /// caller needs for itself; at `full`, records are also kept for [`Stepper::replay`].
     #[new]
-    #[pyo3(signature = (text, file, protocol, *, folder, seed, capture, observe, force, builtin_laws = false))]
+    #[pyo3(signature = (text, file, protocol, *, folder, seed, capture, observe, force, is_as_written, builtin_laws = false))]
     #[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
     fn new(
         text: String,
@@ -86,6 +86,7 @@ impl Stepper {
         capture: &str,
         observe: &str,
         force: bool,
+        is_as_written: bool,
         builtin_laws: bool,
     ) -> PyResult<Self> {
         let capture = simulate::level(capture)?;
@@ -93,7 +94,7 @@ impl Stepper {
         let class = protocol.map(Class::new).transpose()?;
         let (scenario, registered) = simulate::read(text, &file, class.as_ref())?;
         let scenario = stepped(scenario);
-        simulate::preflight(&scenario, force)?;
+        simulate::preflight(&scenario, is_as_written, force)?;
         let seed = seed.unwrap_or(scenario.seed);
         let header = simulate::header(&scenario, seed);
         let end = scenario.duration;

@@ -78,6 +78,7 @@ class Stepper:
         capture: str,
         observe: str,
         force: bool,
+        is_as_written: bool,
         builtin_laws: bool = False,
     ) -> None: ...
     def check_running(self) -> None: ...
@@ -401,6 +402,7 @@ def simulate(
     folder: str | Path,
     *,
     again: str,
+    is_as_written: bool,
     seed: int | None = None,
     capture: str = "full",
     force: bool = False,
