@@ -295,6 +295,19 @@ fn a_replaced_file_keeps_the_permissions_that_the_sender_has_not_changed() {
 }
 
 #[test]
+fn a_private_file_stays_private_in_a_conflict() {
+    let term = Term::new();
+    write(&term.sender(), "a", "old");
+    term.download(term.publish());
+    write(&term.out, "a", "mine");
+    fs::set_permissions(term.out.join("a"), PermissionsExt::from_mode(0o600)).unwrap();
+    write(&term.sender(), "a", "new");
+    term.update(term.publish());
+    let mode = term.out.join("a").metadata().unwrap().mode() & 0o777;
+    assert_eq!((text(&term.out, "a").as_str(), mode), ("new", 0o600));
+}
+
+#[test]
 fn a_folder_that_was_emptied_is_filled_again_and_a_deleted_one_is_forgotten() {
     let term = Term::new();
     write(&term.sender(), "one", "1");

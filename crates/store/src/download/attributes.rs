@@ -114,8 +114,8 @@ pub(crate) fn merge_mode(old: &Path, new: &Path, versions: [Metadata; 2]) {
     });
 }
 
-/// Makes the file `new` no more accessible to other users than the file `old` that it overwrites.
-pub(super) fn keep_restrictions(old: &Path, new: &Path) {
+/// Makes the file `new` no more accessible to other users than the file `old` whose name it takes.
+pub(crate) fn keep_restrictions(old: &Path, new: &Path) {
     combine_modes(old, new, |old, new| {
         new & (0o700 | old | (old & 0o044) >> 2)
     });

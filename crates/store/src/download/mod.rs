@@ -72,7 +72,7 @@ use crate::platform::names::is_storable;
 use crate::platform::read_exact_at;
 use crate::{BlockSource, Cid, DiskStore, Local, MAX_BLOCK};
 
-pub(crate) use attributes::merge_mode;
+pub(crate) use attributes::{keep_restrictions, merge_mode};
 use claim::Claim;
 pub use error::DownloadError;
 pub(crate) use fingerprint::Fingerprint;

@@ -12,7 +12,7 @@ use super::plan::{Update, UpdateError};
 use super::record::is_within;
 use super::repositories::{is_git_index, repository_of};
 use super::scan::{KnownContent, matches_entry};
-use crate::download::{LeftOut, Reason, merge_mode, part_path};
+use crate::download::{LeftOut, Reason, keep_restrictions, merge_mode, part_path};
 use crate::error::IoContext;
 use crate::paths::{exists, is_directory, is_reachable, under, with_suffix};
 use crate::platform::{sync_directory, sync_disk};
@@ -203,6 +203,8 @@ impl Update {
                     let before = old.map(|old| metadata(&self.record.nodes, old));
                     let after = metadata(&self.tree.nodes, &entry);
                     merge_mode(&to, &from, [before.unwrap_or_default(), after]);
+                } else if let Change::Conflict(aside) = &change {
+                    keep_restrictions(&to.with_file_name(aside), &from);
                 }
                 self.operation.put(&from, &to)?;
                 self.changes.insert(subpath.to_owned(), change);
