@@ -98,7 +98,12 @@ def captions(run: pg.Run) -> Iterator[Caption]:
     stamps = steps(run, "stamp")
     yield Caption(stamps[0].time, "An event adds 1 to the Lamport time and to one vector entry.")
     for sent in moments(run, "kind == sent")[:1]:
-        yield Caption(sent.time, "A message carries the Lamport time and vector of its sending.")
+        stamp = [it.fields for it in stamps if it.peer == sent.peer and it.time <= sent.time][-1]
+        yield Caption(
+            sent.time,
+            f"p{sent.peer}'s message carries the stamp of its sending: {stamp['lamport']} and "
+            f"{stamp['vector']}.",
+        )
     for got in moments(run, "kind == received")[:1]:
         yield Caption(got.time, f"p{got.peer} takes the maximum with the message, and then ticks.")
     for a, b in [(a.fields, b.fields) for a, b in concurrent(run)]:
