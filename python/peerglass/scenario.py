@@ -211,11 +211,11 @@ class Scenario:
         new._has_own_peers |= "peers" in changes
         if "duration" in changes:
             new._keys.pop("open_ended", None)
+        if changes.keys() & {"invariants", "laws"}:
+            new._laws = _invariants(changes.pop("invariants", ()))
+            new._laws += _invariants(changes.pop("laws", ()))
         for key, value in changes.items():
-            if key in ("invariants", "laws"):
-                new._laws = _invariants(changes.get("invariants", ()))
-                new._laws += _invariants(changes.get("laws", ()))
-            elif key in ("asks", "at_rest") and new._protocol is not None:
+            if key in ("asks", "at_rest") and new._protocol is not None:
                 setattr(
                     new, f"_{key}", several(value, Ask) if key == "asks" else _invariants(value)
                 )

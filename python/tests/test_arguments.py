@@ -170,5 +170,8 @@ def test_invariants_under_both_names_are_all_checked() -> None:
     def holds(world):
         pass
 
-    for both in ({"invariants": fails, "laws": holds}, {"laws": fails, "invariants": holds}):
+    for both in (
+        {"invariants": iter([fails]), "laws": holds},
+        {"laws": fails, "invariants": holds},
+    ):
         assert pg.Scenario(pg.Protocol, peers=2).but(**both).check(0)

@@ -105,8 +105,8 @@ fn parse(
     Ok(scenario)
 }
 
-/// Returns whether `file` stands for a scenario that was built from arguments. Its user has no file
-/// in which to look a line up.
+/// Returns whether `file` is the name that Python gives a scenario without a file. Its user has
+/// nowhere to look a line up.
 fn is_placeholder(file: &Path) -> bool {
     file == Path::new("scenario.toml")
 }
