@@ -164,10 +164,10 @@ def test_a_warning_cites_only_a_line_that_the_user_wrote(call: str, tmp_path: Pa
 
 
 def test_invariants_under_both_names_are_all_checked() -> None:
-    def fails(world):
+    def fails(world: pg.World) -> None:
         raise AssertionError
 
-    def holds(world):
+    def holds(world: pg.World) -> None:
         pass
 
     for both in (
