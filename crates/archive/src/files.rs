@@ -205,13 +205,17 @@ pub(crate) fn to_io_error(error: ParquetError) -> io::Error {
     }
 }
 
+fn file_name(number: u32) -> String {
+    format!("{number:06}.{SUFFIX}")
+}
+
 /// Returns the final path of the file with this number in `folder`.
 pub(crate) fn final_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
-    dir.join(folder).join(format!("{number:06}.{SUFFIX}"))
+    dir.join(folder).join(file_name(number))
 }
 
 fn temporary_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
-    dir.join(folder).join(format!("{number:06}.{SUFFIX}.part"))
+    dir.join(folder).join(file_name(number) + ".part")
 }
 
 /// Lists the complete files in `folder`, in order.
@@ -243,14 +247,33 @@ pub(crate) fn remove_empty(dir: &Path, folder: bool) {
     }
 }
 
+/// Returns whether `path` has the name of a run's file, complete or temporary.
+fn is_of_run(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let complete = name.strip_suffix(".part").unwrap_or(&name);
+    number(complete.as_ref()).is_some_and(|number| complete == file_name(number))
+}
+
+/// Fails if a folder of the run in `dir` holds a foreign table, which readers of a new run would
+/// take for one of its files.
+pub(crate) fn check_replaceable(dir: &Path) -> Result<(), OpenError> {
+    for folder in [RECORDS, OPERATIONS].map(|name| dir.join(name)) {
+        // A missing folder is created later, and that step reports any other error.
+        let files = list(&folder).unwrap_or_default();
+        if !files.iter().all(|path| is_of_run(path)) {
+            return Err(OpenError::Occupied(folder));
+        }
+    }
+    Ok(())
+}
+
 /// Removes the records of the run in `dir`.
 pub(crate) fn remove_records(dir: &Path) -> io::Result<()> {
     index::remove(dir);
     for folder in [RECORDS, OPERATIONS] {
         for entry in fs::read_dir(dir.join(folder))? {
             let path = entry?.path();
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            if name.ends_with(".parquet") || name.ends_with(".parquet.part") {
+            if is_of_run(&path) {
                 fs::remove_file(&path)?;
             }
         }

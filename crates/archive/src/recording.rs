@@ -9,7 +9,7 @@ use peerglass_trace::{Capture, Record, Recorder, RunHeader};
 
 use crate::chunk::Chunk;
 use crate::error::OpenError;
-use crate::files::{Existing, Files, remove_empty, remove_records};
+use crate::files::{Existing, Files, check_replaceable, remove_empty, remove_records};
 use crate::manifest::{Manifest, State};
 use crate::renumbering::{EarlierRun, Renumbering};
 use crate::shapes::Shapes;
@@ -62,7 +62,7 @@ impl Recording {
     /// the other kind: a node's records cannot be reproduced.
     pub fn create(dir: &Path, header: RunHeader, capture: Capture) -> Result<Self, OpenError> {
         let dir_state = match Existing::in_dir(dir, header.source)? {
-            Existing::Run(_) => DirState::HasEarlierRun,
+            Existing::Run(_) => check_replaceable(dir).map(|()| DirState::HasEarlierRun)?,
             Existing::Nothing => DirState::Created {
                 folder: !dir.exists(),
             },

@@ -317,6 +317,22 @@ fn a_run_replaces_a_run_and_nothing_else() {
 }
 
 #[test]
+fn a_new_run_does_not_replace_foreign_tables_among_the_records() {
+    for name in ["records/vinyl.parquet", "operations/2024.parquet"] {
+        let dir = tempfile::tempdir().unwrap();
+        recorded(dir.path(), (0..10).map(record));
+        let foreign = dir.path().join(name);
+        fs::write(&foreign, "mine").unwrap();
+        let refused = Recording::create(dir.path(), RunHeader::sim("x", 1), Capture::Full);
+        let folder = foreign.parent().unwrap();
+        assert!(matches!(refused, Err(OpenError::Occupied(path)) if path == folder));
+        assert_eq!(fs::read_to_string(&foreign).unwrap(), "mine");
+        fs::remove_file(foreign).unwrap();
+        assert_eq!(Run::open(dir.path()).unwrap().len(), 10);
+    }
+}
+
+#[test]
 fn a_path_without_a_run_is_recognized() {
     let dir = tempfile::tempdir().unwrap();
     assert!(matches!(Run::open(dir.path()), Err(OpenError::NotARun(_))));
