@@ -212,6 +212,9 @@ impl Protocol for Cyclon {
                 let is_back = self.rejoin.answered(from);
                 if let Some((_, sent)) = self.partner.take_if(|(partner, _)| *partner == from) {
                     self.merge(&entries, &sent, cx);
+                    // A shuffle hands the link over to the partner. In a sparse overlay it may be
+                    // the only one between two parts, and would be lost with the partner's state.
+                    self.merge(&[Entry { peer: from, age: 0 }], &[], cx);
                     if self.fast_shuffles > 0 && self.view.len() < cx.config().swapped() {
                         self.fast_shuffles -= 1;
                         self.shuffle(cx);
