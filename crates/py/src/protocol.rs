@@ -184,7 +184,9 @@ impl ClassPeer {
             Ok(effects) => effects
                 .into_iter()
                 .for_each(|effect| self.apply_effect(effect, cx)),
-            Err(error) => class.raise(error, || format!("in {handler} of p{me}, at {now} s")),
+            Err(error) => class.raise(error, || {
+                format!("in {handler} of p{me}, at {now} s on its clock")
+            }),
         }
     }
 

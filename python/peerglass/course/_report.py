@@ -206,9 +206,11 @@ def combined(reports: Sequence[Report]) -> Report:
     if len(reports) == 1:
         return reports[0]
     shown = next((report for report in reports if report.gaps), replace(reports[0], pending=()))
+    first, *others = dict.fromkeys(report.title for report in reports)
+    more = "1 more scenario" if len(others) == 1 else f"{len(others)} more scenarios"
     return replace(
         shown,
-        title=reports[0].title,
+        title=f"{first}, and {more}" if others else first,
         invariants={name: says for it in reports for name, says in it.invariants.items()},
         covered="; ".join(report.covered for report in reports),
         gaps=tuple(f'"{it.title}": {gap}' for it in reports for gap in it.gaps),

@@ -48,12 +48,14 @@ class Replica(pg.Protocol):
         cx.done(cx.ask, self.value())
 
     def on_message(self, sender: pg.Peer, message: State, cx: pg.Context) -> None:
-        before = self.value()
+        before, is_news = self.value(), not message.updates <= self.updates
         self.payload = self.merge(self.payload, message.payload)
         self.updates |= message.updates
+        says = f"merges the state of {sender}"
         if self.value() != before:
-            says = f"merges the state of {sender}"
             cx.step("merge", says=says, why=f"{before} becomes {self.value()}")
+        elif is_news:
+            cx.step("merge", says=says, why=f"despite new updates, its value stays {before}")
 
     def initial(self, replicas: int) -> Any:
         raise NotImplementedError
@@ -123,7 +125,13 @@ class ORSet(Replica):
     @pg.shows
     def show(self, show: pg.Show) -> None:
         show.value("value", self.value())
-        show.label("elements", f"{{{', '.join(map(str, self.value())):.60}}}")
+        added, removed = self.payload
+        show.label("elements", f"{{{', '.join(_written(added - removed)):.60}}}")
         show.message_label(State, "")
-        for name, pairs in zip(("added", "removed"), self.payload, strict=True):
-            show.cells(name, [f"{element} {peer}.{n}" for element, peer, n in sorted(pairs)])
+        show.cells("added", _written(added))
+        show.cells("removed", _written(removed))
+
+
+def _written(pairs: Tagged) -> list[str]:
+    """Returns the elements with their tags. Updates count from 1, so the number 0 is no tag."""
+    return [f"{element} {peer}.{n}" if n else str(element) for element, peer, n in sorted(pairs)]

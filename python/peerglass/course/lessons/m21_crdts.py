@@ -19,6 +19,7 @@ milk in the cart at the end, and which tag decides it?
 """
 
 import math
+import textwrap
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations, product
@@ -30,7 +31,7 @@ from peerglass.course._search import Explore
 from peerglass.course.crdts import Counts, ORSet, PNCounter, Replica, Tagged
 from peerglass.course.lessons._figures import derived
 from peerglass.course.lessons._replication import retold
-from peerglass.course.lessons._story import Caption, rows, steps, tell
+from peerglass.course.lessons._story import Caption, Moment, rows, steps, tell
 from peerglass.units import seconds
 
 
@@ -188,6 +189,17 @@ def captions(run: pg.Run) -> Iterator[Caption]:
     yield Caption(max(it.time for it in updates + merges), text, opens=True)
 
 
+def counterexample(run: pg.Run) -> pg.Replay:
+    """A counterexample has only a few steps, so each gets a caption."""
+    told = {it.time: narrated(it) for it in steps(run, "update", "merge") if "says" in it.fields}
+    return run.replay().presented(captions=told, picture="space-time")
+
+
+def narrated(step: Moment) -> str:
+    why = f": {step.fields['why']}" if "why" in step.fields else ""
+    return textwrap.shorten(f"p{step.peer} {step.fields['says']}{why}.", 200)
+
+
 class MergesBySum(PNCounter):
     def merge(self, x: Counts, y: Counts) -> Counts:
         return tuple(map(int.__add__, x[0], y[0])), tuple(map(int.__add__, x[1], y[1]))
@@ -200,8 +212,8 @@ class NoTags(ORSet):
         return (added | untagged if operation == "add" else added - untagged), removed
 
 
-COUNTER = Check(small_counter, max_faults=1, kinds=["copied"])
-SET = Check(small_set, max_faults=1, kinds=["copied"])
+COUNTER = Check(small_counter, max_faults=1, kinds=["copied"], view=counterexample)
+SET = Check(small_set, max_faults=1, kinds=["copied"], view=counterexample)
 
 MODULE = Module(
     21,
