@@ -125,6 +125,10 @@ impl Wantlist {
         self.entries.is_empty() && self.queue.is_empty() && self.outstanding == 0
     }
 
+    pub(crate) fn unwritten_bytes(&self) -> u64 {
+        self.outstanding
+    }
+
     /// Returns whether a block is queued or being written, so that a repeated want needs no copy.
     pub(crate) fn is_sending(&self, cid: &Cid) -> bool {
         let queued = self.queue.values().map(|(block, _)| block);

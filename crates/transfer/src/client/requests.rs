@@ -71,7 +71,10 @@ impl Client {
             if want.is_swarm_leaf
                 && session.is_some_and(|it| !it.is_starved(stats.now, env.config()))
             {
-                (candidates.iter_mut()).for_each(|it| it.free &= !env.server.is_uploading(it.peer));
+                for busy in (candidates.iter_mut()).filter(|it| env.server.is_uploading(it.peer)) {
+                    // Its estimate omits the upload, so `pick` must not wait for it either.
+                    (busy.free, busy.finish) = (false, Duration::MAX);
+                }
             }
             let batched = candidates
                 .iter()

@@ -9,6 +9,8 @@
 //! cancelled, so a slow trial ends as a duplicate. In a fetch of few blocks, a peer that sees a
 //! slow trial therefore postpones further trials, including its own first upload.
 
+use core::time::Duration;
+
 use peerglass_core::Peer;
 use peerglass_store::Cid;
 
@@ -251,8 +253,13 @@ impl Client {
         let signal = upload_time.map_or(Signal::None, Signal::UploadTime);
         let delay = self.cancel_delay(want, others.len(), env);
         for &peer in &others {
-            // An open offer holds up its sender, and a seeder's uplink limits the whole swarm.
-            let can_wait = || !want.haves.contains(&peer) && self.is_fetching_member(peer);
+            // An open offer holds up its sender, and the swarm depends on the uplinks of its
+            // seeders and fast members.
+            let can_wait = || {
+                !want.haves.contains(&peer)
+                    && self.is_fetching_member(peer)
+                    && !self.is_fast_member(peer, upload_time)
+            };
             match delay.filter(|_| can_wait()) {
                 Some(delay) => env.out.cancel_later(peer, cid, signal, delay),
                 None => env.out.cancel_with(peer, cid, signal),
@@ -263,6 +270,12 @@ impl Client {
                 peers.retain(|peer| !others.contains(peer));
             }
         }
+    }
+
+    /// Returns whether `peer` has reported less than half of `ours`, the time for our own uploads.
+    fn is_fast_member(&self, peer: Peer, ours: Option<Duration>) -> bool {
+        let theirs = self.links.get(&peer).and_then(|it| it.upload_time);
+        theirs.is_some_and(|it| Some(2 * it) < ours)
     }
 
     /// Returns how long a leaf's cancels at `members` members may wait for those of later leaves.

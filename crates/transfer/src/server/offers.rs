@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
-use super::uplink::{SLOT, Uplink};
+use super::uplink::{LARGE_BLOCK, Uplink};
 use crate::wire::{ENTRY_BYTES, Signal};
 use crate::{Block, Want, WantKind};
 
@@ -284,7 +284,7 @@ impl Offers {
 
     /// Returns whether a large block is on its way to `peer`.
     pub(super) fn is_uploading(&self, peer: Peer) -> bool {
-        let is_large = |offer: &Offer| offer.is_sent && offer.size >= SLOT / 2;
+        let is_large = |offer: &Offer| offer.is_sent && offer.size >= LARGE_BLOCK;
         (self.members.get(&peer)).is_some_and(|it| it.offers.values().any(is_large))
     }
 

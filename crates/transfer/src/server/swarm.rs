@@ -24,7 +24,7 @@ use peerglass_core::{Cx, Peer, Time};
 use peerglass_store::Cid;
 
 use super::offers::Member;
-use super::uplink::SLOT;
+use super::uplink::{LARGE_BLOCK, SLOT};
 use super::{Server, Wanted};
 use crate::outbox::Outbox;
 use crate::wantlist::Wantlist;
@@ -42,9 +42,11 @@ impl Server {
         self.offers.uplink.upload_time()
     }
 
-    /// Returns whether a message to `peer` would wait behind a block.
+    /// Returns whether a message to `peer` would wait behind a block. A cancel ends an offer, but
+    /// does not recall a block that is being written.
     pub(crate) fn is_uploading(&self, peer: Peer) -> bool {
-        self.offers.is_uploading(peer)
+        let is_writing = |list: &Wantlist| list.unwritten_bytes() >= LARGE_BLOCK;
+        self.offers.is_uploading(peer) || self.clients.get(&peer).is_some_and(is_writing)
     }
 
     /// Turns a member's queued want-blocks that had no offer into want-haves, which wait for one.

@@ -25,6 +25,8 @@ use crate::rate::{per_second, transfer_time};
 
 /// The bytes that one receiver is offered at once: a large block, or many small ones.
 pub(super) const SLOT: u64 = 1 << 20;
+/// The size from which a block delays the messages behind it noticeably.
+pub(super) const LARGE_BLOCK: u64 = SLOT / 2;
 /// The pacing gain after an upload at full speed. `DRAIN_GAIN` is the minimum, which drains a
 /// queue.
 const PROBE_GAIN: f64 = 1.3;

@@ -8,7 +8,7 @@ use super::bench::{A, B, Bench, want};
 use super::{leaf, node};
 use crate::session::operation;
 use crate::wire::{Load, Signal};
-use crate::{Message, Presence, Timer, WantKind};
+use crate::{Message, Presence, Timer, Want, WantKind};
 
 const MEMBERS: u32 = 24;
 const SEEDER: Peer = Peer(MEMBERS + 1);
@@ -109,4 +109,20 @@ fn a_delayed_cancel_does_not_withdraw_a_newer_want() {
     bench.now += Duration::from_secs(10);
     bench.act(|transfer, cx| transfer.on_timer(Timer::Flush, cx));
     assert_eq!(bench.wants(), []);
+}
+
+#[test]
+fn a_request_does_not_queue_behind_an_upload_that_was_cancelled_too_late() {
+    let mut bench = receiver();
+    bench.config.outstanding_bytes = Some(256 << 10);
+    let stored = want(leaf(100), WantKind::Block, 1);
+    bench.list(B, false, vec![stored]);
+    bench.found(stored.cid, Some(1 << 20));
+    assert_eq!(bench.blocks(), [(B, stored.cid)]);
+    let cancel = true;
+    bench.list(B, false, vec![Want { cancel, ..stored }]);
+    offer(&mut bench, B, 2);
+    assert_eq!(bench.wants(), []);
+    offer(&mut bench, Peer(3), 2);
+    assert!(bench.wants().contains(&(Peer(3), 'B', leaf(2))));
 }
