@@ -6,6 +6,8 @@ use std::{fmt, io};
 use peerglass_trace::RunHeader;
 use thiserror::Error;
 
+use crate::files::SUFFIX;
+
 /// An error opening a directory to write or read a run.
 #[derive(Debug, Error)]
 pub enum OpenError {
@@ -17,12 +19,8 @@ pub enum OpenError {
         /// The underlying I/O error.
         source: io::Error,
     },
-    /// The directory holds data that would be lost.
-    #[error(
-        "{0} holds files that are not of a run, or a run of the other kind (a real node's, which \
-         cannot be reproduced, or a simulated one): choose an empty directory, or one with a run \
-         of the same kind"
-    )]
+    /// This directory holds data that would be lost, or this table in it is not of its run.
+    #[error("{0} {why}", why = why_occupied(.0))]
     Occupied(PathBuf),
     /// The directory does not hold a run.
     #[error(
@@ -62,6 +60,15 @@ impl OpenError {
             source,
         }
     }
+}
+
+fn why_occupied(path: &Path) -> &'static str {
+    if path.extension().is_some_and(|it| it == SUFFIX) {
+        return "is not of the earlier run, and would be read as a part of the new one: move it \
+                out of its folder, or choose another directory";
+    }
+    "holds files that are not of a run, or a run of the other kind (a real node's, which cannot be \
+     reproduced, or a simulated one): choose an empty directory, or one with a run of the same kind"
 }
 
 /// An error reading records.

@@ -1,5 +1,6 @@
 //! [`Files`]: the files of a run that is written. Runs on the writer's thread.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,7 +23,7 @@ use crate::table::{RunMetadata, Table};
 pub(crate) const RECORDS: &str = "records";
 /// The folder of operation indices.
 pub(crate) const OPERATIONS: &str = "operations";
-const SUFFIX: &str = "parquet";
+pub(crate) const SUFFIX: &str = "parquet";
 
 /// The writer of a run's files.
 pub(crate) struct Files {
@@ -205,17 +206,13 @@ pub(crate) fn to_io_error(error: ParquetError) -> io::Error {
     }
 }
 
-fn file_name(number: u32) -> String {
-    format!("{number:06}.{SUFFIX}")
-}
-
 /// Returns the final path of the file with this number in `folder`.
 pub(crate) fn final_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
-    dir.join(folder).join(file_name(number))
+    dir.join(folder).join(format!("{number:06}.{SUFFIX}"))
 }
 
 fn temporary_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
-    dir.join(folder).join(file_name(number) + ".part")
+    dir.join(folder).join(format!("{number:06}.{SUFFIX}.part"))
 }
 
 /// Lists the complete files in `folder`, in order.
@@ -247,36 +244,44 @@ pub(crate) fn remove_empty(dir: &Path, folder: bool) {
     }
 }
 
-/// Returns whether `path` has the name of a run's file, complete or temporary.
-fn is_of_run(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let complete = name.strip_suffix(".part").unwrap_or(&name);
-    number(complete.as_ref()).is_some_and(|number| complete == file_name(number))
+/// Lists the files of the records in `dir`, in the order of writing. A name alone does not make a
+/// file the run's: its files are numbered from 0 without a gap, and come in pairs.
+fn files_of_run(dir: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for number in 0.. {
+        let [operations, records] = [OPERATIONS, RECORDS].map(|it| final_path(dir, it, number));
+        let is_complete = records.exists() && operations.exists();
+        let is_interrupted = temporary_path(dir, RECORDS, number).exists();
+        if !is_complete && !is_interrupted {
+            break;
+        }
+        files.extend([RECORDS, OPERATIONS].map(|it| temporary_path(dir, it, number)));
+        files.extend([index::path(dir, number), operations]);
+        files.extend(is_complete.then_some(records));
+    }
+    files.retain(|it| it.exists());
+    files
 }
 
 /// Fails if a folder of the run in `dir` holds a foreign table, which readers of a new run would
 /// take for one of its files.
 pub(crate) fn check_replaceable(dir: &Path) -> Result<(), OpenError> {
-    for folder in [RECORDS, OPERATIONS].map(|name| dir.join(name)) {
-        // A missing folder is created later, and that step reports any other error.
-        let files = list(&folder).unwrap_or_default();
-        if !files.iter().all(|path| is_of_run(path)) {
-            return Err(OpenError::Occupied(folder));
-        }
+    let own = BTreeSet::from_iter(files_of_run(dir));
+    // A missing folder is created later, and that step reports any other error.
+    let tables = [RECORDS, OPERATIONS].map(|it| list(&dir.join(it)).unwrap_or_default());
+    match tables.into_iter().flatten().find(|it| !own.contains(it)) {
+        Some(foreign) => Err(OpenError::Occupied(foreign)),
+        None => Ok(()),
     }
-    Ok(())
 }
 
-/// Removes the records of the run in `dir`.
+/// Removes the records of the run in `dir`. The last go first, so that an error leaves no gap.
 pub(crate) fn remove_records(dir: &Path) -> io::Result<()> {
-    index::remove(dir);
-    for folder in [RECORDS, OPERATIONS] {
-        for entry in fs::read_dir(dir.join(folder))? {
-            let path = entry?.path();
-            if is_of_run(&path) {
-                fs::remove_file(&path)?;
-            }
-        }
-    }
+    files_of_run(dir)
+        .iter()
+        .rev()
+        .try_for_each(fs::remove_file)?;
+    // It stays if it is not empty.
+    let _ = fs::remove_dir(dir.join(index::FOLDER));
     Ok(())
 }

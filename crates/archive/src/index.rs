@@ -17,7 +17,7 @@ use peerglass_trace::topology::Topology;
 
 pub(crate) use self::chunks::Indexer;
 use self::file::Stored;
-pub(crate) use self::file::{IndexWriter, SEAL, remove};
+pub(crate) use self::file::{FOLDER, IndexWriter, SEAL, path};
 use crate::{ReadError, Run};
 
 impl Run {

@@ -318,18 +318,39 @@ fn a_run_replaces_a_run_and_nothing_else() {
 
 #[test]
 fn a_new_run_does_not_replace_foreign_tables_among_the_records() {
-    for name in ["records/vinyl.parquet", "operations/2024.parquet"] {
+    for name in [
+        "records/vinyl.parquet",
+        "records/20240115.parquet",
+        "records/000001.parquet",
+        "operations/000001.parquet",
+    ] {
         let dir = tempfile::tempdir().unwrap();
         recorded(dir.path(), (0..10).map(record));
         let foreign = dir.path().join(name);
         fs::write(&foreign, "mine").unwrap();
         let refused = Recording::create(dir.path(), RunHeader::sim("x", 1), Capture::Full);
-        let folder = foreign.parent().unwrap();
-        assert!(matches!(refused, Err(OpenError::Occupied(path)) if path == folder));
+        let why = refused.err().unwrap().to_string();
+        assert!(why.starts_with(&format!("{} is not of", foreign.display())));
         assert_eq!(fs::read_to_string(&foreign).unwrap(), "mine");
         fs::remove_file(foreign).unwrap();
         assert_eq!(Run::open(dir.path()).unwrap().len(), 10);
     }
+}
+
+#[test]
+fn a_new_run_replaces_an_interrupted_one_and_leaves_other_files() {
+    let dir = tempfile::tempdir().unwrap();
+    recorded(dir.path(), (0..10).map(record));
+    let interrupted = ["records/000001.parquet.part", "operations/000001.parquet"];
+    let foreign = ["records/000005.parquet.part", "index/000005.index"];
+    fs::create_dir_all(dir.path().join("index")).unwrap();
+    for name in interrupted.iter().chain(&foreign) {
+        fs::write(dir.path().join(name), "x").unwrap();
+    }
+    recorded(dir.path(), (0..3).map(record));
+    assert_eq!(Run::open(dir.path()).unwrap().len(), 3);
+    assert!(!interrupted.iter().any(|it| dir.path().join(it).exists()));
+    assert!(foreign.iter().all(|it| dir.path().join(it).exists()));
 }
 
 #[test]

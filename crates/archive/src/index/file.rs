@@ -20,29 +20,14 @@ use peerglass_trace::replay::index::{Part, READABLE, VERSION};
 use super::Indexer;
 use crate::Run;
 use crate::chunk::Chunk;
-use crate::files::{OPERATIONS, RECORDS, final_path, number};
+use crate::files::{OPERATIONS, RECORDS, final_path};
 
-const FOLDER: &str = "index";
+pub(crate) const FOLDER: &str = "index";
 /// The key of the seal in the metadata of a file of operations.
 pub(crate) const SEAL: &str = "peerglass.index";
 
-fn path(dir: &Path, number: u32) -> PathBuf {
+pub(crate) fn path(dir: &Path, number: u32) -> PathBuf {
     dir.join(FOLDER).join(format!("{number:06}.index"))
-}
-
-/// Removes the index in `dir`. A file that cannot be removed is harmless, because its seal
-/// (checksum) will not match the new records.
-pub(crate) fn remove(dir: &Path) {
-    for entry in fs::read_dir(dir.join(FOLDER))
-        .into_iter()
-        .flatten()
-        .flatten()
-    {
-        if let Some(number) = number(&entry.path()) {
-            let _ = fs::remove_file(path(dir, number));
-        }
-    }
-    let _ = fs::remove_dir(dir.join(FOLDER));
 }
 
 /// Writes the index of a run.
