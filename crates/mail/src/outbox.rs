@@ -20,6 +20,7 @@
 mod attributes;
 mod bodies;
 
+use core::fmt;
 use core::ops::Deref;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -56,7 +57,7 @@ pub(crate) type QueueKey = (Lane, u64);
 type Relayed = (PublicKey, Option<Id>);
 
 /// An outgoing message. It dereferences to its attributes.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(crate) struct Draft {
     pub(crate) id: Id,
     pub(crate) body: Body,
@@ -394,6 +395,32 @@ impl Outbox {
 /// Folds an id to half its size. A collision costs a comparison.
 fn index_key(id: Id) -> u64 {
     (id.number() ^ (id.number() >> 64)) as u64
+}
+
+/// Leaves shared attributes to the [`Interner`], so that the output grows as the memory does.
+impl fmt::Debug for Draft {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            id,
+            body,
+            until,
+            position,
+            finish_order,
+            attributes,
+        } = self;
+        let mut draft = f.debug_struct("Draft");
+        draft
+            .field("id", id)
+            .field("body", body)
+            .field("until", until)
+            .field("position", position)
+            .field("finish_order", finish_order);
+        // The interner has one of the references.
+        match Arc::strong_count(attributes) > 2 {
+            true => draft.finish_non_exhaustive(),
+            false => draft.field("attributes", attributes).finish(),
+        }
+    }
 }
 
 impl Deref for Draft {

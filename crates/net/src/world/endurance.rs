@@ -48,9 +48,9 @@ const BUSY: Duration = Duration::from_secs(40);
 /// the plan has made the friend relay.
 const MAX_SIZE: [usize; 3] = [50_000, 16_000, 12];
 /// The bound on that length with them, for the plans of the default and the long tier.
-const MAX_FIXED_PLAN_SIZE: usize = 90_850;
+const MAX_FIXED_PLAN_SIZE: usize = 70_000;
 /// The length of `Debug` output for one remembered message.
-const REMEMBERED_SIZE: usize = 800;
+const REMEMBERED_SIZE: usize = 400;
 /// A message is remembered for two days, each with four bursts of 15.
 const MAX_REMEMBERED: usize = 2 * 4 * 15;
 
