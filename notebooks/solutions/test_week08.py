@@ -58,6 +58,12 @@ def test_predictions_of_registers(week: ModuleType) -> None:
     assert {replica.value() for replica in week.registers} == {"tea"}
 
 
+def test_the_replay_of_the_register_tells_both_faulty_merges(week: ModuleType) -> None:
+    captions = [row["text"] for row in week.by_version.replay()._rows("captions").dicts()]
+    kept = sorted(text.split()[-1] for text in captions if "its value stays" in text)
+    assert kept == ["coffee.", "tea."]
+
+
 def test_a_fast_clock_defeats_a_later_write(week: ModuleType) -> None:
     assert week.values(week.by_time) == ["tea"] * 3
     assert week.values(week.by_lamport) == ["coffee"] * 3
@@ -171,6 +177,8 @@ def test_exercise_1_vectors_keep_concurrent_values(week: ModuleType) -> None:
     for asks, values in ((week.writes, ["coffee", "tea"]), (later, ["water"])):
         replicas = crdts.scenario(protocol=register, asks=asks).simulate().states.values()
         assert [replica.value() for replica in replicas] == [values] * 3
+    resolving = [*week.writes, pg.ask(2, ("write", "water"), 2)]
+    assert week.values(week.play(register, resolving)) == [["water"]] * 3
 
 
 def test_exercise_2_a_stock_falls_below_zero_although_no_replica_lets_it() -> None:

@@ -173,7 +173,9 @@ def test_a_raft_server_that_refuses_every_command_is_not_held() -> None:
 
 def test_a_report_names_each_search_and_only_the_faults_that_it_tried() -> None:
     clocks = course.load("clocks")
-    first, second, hunted, third = clocks.check().covered.split('of "')[1:]
+    report = clocks.check()
+    assert report.title == "One message each, and 3 more scenarios"
+    first, second, hunted, third = report.covered.split('of "')[1:]
     assert "without faults" in first and "crash" not in first
     assert "with up to 1 fault (crashes)" in second and "lost" not in second
     assert second.endswith("; 8 random runs ") and "(4 peers" in hunted
@@ -321,6 +323,11 @@ def test_a_counterexample_mentions_the_system_clock() -> None:
 def test_an_instance_in_place_of_a_class_is_named() -> None:
     with pytest.raises(pg.PeerglassError, match="without the parentheses"):
         course.load("mutex").check(protocol=RicartAgrawala())
+
+
+def test_a_class_in_place_of_a_demonstration_is_named() -> None:
+    with pytest.raises(pg.PeerglassError, match="pass it as `protocol=RicartAgrawala`"):
+        course.load("mutex").check(RicartAgrawala)
 
 
 def test_an_option_that_no_search_takes_is_refused() -> None:

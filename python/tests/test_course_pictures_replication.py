@@ -166,6 +166,16 @@ def test_each_timeline_of_the_counter_ends_with_the_sum_of_the_updates() -> None
     assert [int(labels(replay, peer)[-1].split()[-1]) for peer in range(3)] == [total] * 3
 
 
+def test_the_cart_labels_a_second_addition_of_the_same_element() -> None:
+    additions = labels(default("crdts", "shopping-cart")[1], 0)
+    assert additions[-3:] == ["{milk 0.1}", "{milk 0.1, milk 0.2}", "{milk 0.2, tea 2.1}"]
+
+
+def test_the_captions_of_the_cart_tell_the_removal() -> None:
+    captions = default("crdts", "shopping-cart")[1]._rows("captions").dicts()
+    assert any("p1 applies remove(milk)" in it["text"] for it in captions)
+
+
 def test_the_highlighted_path_is_where_the_merkle_trees_differ() -> None:
     nodes = drawn(default("anti-entropy", "repair")[1].still(), "graph_node")
     first, second = (

@@ -6,12 +6,14 @@ import itertools
 import random
 import statistics
 from collections import Counter
+from typing import Any
 
 import peerglass as pg
 import pytest
 from demos import run_of, sent
 from generated import seeds
 from peerglass import course, history
+from peerglass.course.crdts import Replica
 from peerglass.course.lessons import m22_anti_entropy, m24_isolation
 from peerglass.course.quorums import Voting
 
@@ -130,6 +132,30 @@ def test_the_counter_converges_to_the_sum_despite_loss_and_duplicates() -> None:
 def test_a_concurrent_add_wins_and_an_observed_one_is_removed() -> None:
     assert run_of("crdts", "shopping-cart").states[1].value() == ["milk", "tea"]
     assert run_of("crdts", "shopping-cart", faults=[]).states[1].value() == ["tea"]
+
+
+def test_a_counter_warns_of_an_update_that_it_takes_for_an_addition() -> None:
+    with pytest.warns(UserWarning, match='takes "remove" for "add"'):
+        run_of("crdts", asks=[pg.ask(0, ("remove", 4), 0.1)])
+
+
+def test_replicas_that_read_the_same_are_told_apart_by_their_payloads() -> None:
+    class Listed(Replica):
+        def initial(self, replicas: int) -> Any:
+            return ()
+
+        def value(self) -> list[str]:
+            return sorted(self.payload)
+
+        def update(self, operation: str, argument: str, me: int) -> Any:
+            return (*self.payload, argument)
+
+        def merge(self, x: Any, y: Any) -> Any:
+            return tuple(dict.fromkeys(x + y))
+
+    asks = [pg.ask(0, ("add", "a")), pg.ask(1, ("add", "b"))]
+    violation = course.load("crdts").check(protocol=Listed, asks=asks).violation or ""
+    assert "payloads are ('a', 'b') and ('b', 'a')" in " ".join(violation.split())
 
 
 def nodes_compared(height: int, leaves: tuple[int, ...]) -> int:

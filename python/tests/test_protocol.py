@@ -137,6 +137,14 @@ def test_an_exception_of_a_handler_comes_out_with_its_place_and_seed() -> None:
     assert "seed=11" in raised.value.__notes__[0]
 
 
+def test_an_exception_of_a_handler_says_which_clock_gives_its_time() -> None:
+    fast = pg.clock(0, skew=60)
+    scenario = pg.Scenario(Faulty, peers=1, asks=[pg.ask(0, None, 1)], faults=[fast])
+    with pytest.raises(ValueError, match="not thought of") as raised:
+        scenario.simulate()
+    assert "at 61.000000000 s on its clock" in raised.value.__notes__[0]
+
+
 class Divider(pg.Protocol):
     """Cannot do without what the first command brings."""
 

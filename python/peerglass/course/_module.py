@@ -186,6 +186,8 @@ class Module:
         for option in options:
             if name is None or option.name == str(name).replace("_", "-"):
                 return option
+        if isinstance(name, type):
+            raise PeerglassError(f"a class is not a {kind}: pass it as `protocol={name.__name__}`")
         names = [option.name for option in options]
         near = difflib.get_close_matches(str(name), names, 1)
         hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(names)}"

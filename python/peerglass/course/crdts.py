@@ -8,6 +8,7 @@ a join semilattice: updates only move upwards, and `merge` is the least upper bo
 order of messages nor duplicates matter, and any later message makes up for a lost one.
 """
 
+import warnings
 from typing import Any
 
 import peerglass as pg
@@ -81,6 +82,10 @@ class PNCounter(Replica):
         return sum(p) - sum(n)
 
     def update(self, operation: str, argument: int, me: int) -> Counts:
+        if operation != "add":
+            warnings.warn(
+                f'a counter takes "{operation}" for "add": subtract with ("add", -n)', stacklevel=1
+            )
         p, n = map(list, self.payload)
         (p if argument > 0 else n)[me] += abs(argument)
         return tuple(p), tuple(n)

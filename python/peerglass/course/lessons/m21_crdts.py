@@ -40,8 +40,14 @@ def strong_convergence(world: pg.World) -> None:
     for a, b in combinations([peer for peer in world.peers if peer.state], 2):
         assert a.state.updates != b.state.updates or a.state.payload == b.state.payload, (
             f"{a} and {b} have seen the same updates, but their states differ: "
-            f"they read {a.state.value()} and {b.state.value()}"
+            f"{difference(a.state, b.state)}"
         )
+
+
+def difference(a: Replica, b: Replica) -> str:
+    if a.value() == b.value():
+        return f"both read {a.value()}, but their payloads are {a.payload} and {b.payload}"
+    return f"they read {a.value()} and {b.value()}"
 
 
 def eventual_delivery(world: pg.World) -> None:
@@ -170,6 +176,10 @@ def counted(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
         yield derived("the merged value", value, total(run), "the sum of all updates")
 
 
+MOST_UPDATES = 3
+"""The number of updates in the partition that get a caption."""
+
+
 def view(run: pg.Run) -> pg.Replay:
     return tell(run.replay(), captions(run), "space-time")
 
@@ -179,10 +189,14 @@ def captions(run: pg.Run) -> Iterator[Caption]:
     yield from retold(updates, "{}. It sends its whole state to the others.")
     for cut in rows(run.replay(), "faults", kind="partition")[:1]:
         during = [it for it in updates if cut["start"] <= it.time < (cut["end"] or math.inf)]
-        yield from retold(during, "In the partition, {}. The other side does not hear of it.")
+        for update in during[:MOST_UPDATES]:
+            yield from retold([update], "In the partition, {}. The other side does not hear of it.")
     yield from retold(steps(run, "sync"), "{}, which makes up for its lost messages.")
     values = {str(state.value()) for state in run.states.values()}
-    rule = {PNCounter.merge: "each entry's maximum in P and N", ORSet.merge: "the union of tags"}
+    rule = {
+        PNCounter.merge: "each entry's maximum in P and N",
+        ORSet.merge: "union, which keeps tags that no removal has seen",
+    }
     how = rule.get(type(run.states[0]).merge, "their own rule")
     outcome = f"all read {min(values)}" if len(values) == 1 else "they still differ"
     text = f"The replicas update alone, and merge states by {how}. In the end, {outcome}."
