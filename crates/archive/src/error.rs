@@ -6,7 +6,7 @@ use std::{fmt, io};
 use peerglass_trace::RunHeader;
 use thiserror::Error;
 
-use crate::files::SUFFIX;
+use crate::files::{OPERATIONS, RECORDS, is_table};
 
 /// An error opening a directory to write or read a run.
 #[derive(Debug, Error)]
@@ -63,9 +63,10 @@ impl OpenError {
 }
 
 fn why_occupied(path: &Path) -> &'static str {
-    if path.extension().is_some_and(|it| it == SUFFIX) {
-        return "is not of the earlier run, and would be read as a part of the new one: move it \
-                out of its folder, or choose another directory";
+    let is_in = |folder| path.parent().is_some_and(|it| it.ends_with(folder));
+    if is_table(path) && (is_in(RECORDS) || is_in(OPERATIONS)) {
+        return "is not a table of the earlier run, or is damaged, and would be read as a part of \
+                the new run: move it out of its folder, or choose another directory";
     }
     "holds files that are not of a run, or a run of the other kind (a real node's, which cannot be \
      reproduced, or a simulated one): choose an empty directory, or one with a run of the same kind"

@@ -1,6 +1,5 @@
 //! [`Files`]: the files of a run that is written. Runs on the writer's thread.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,7 +10,7 @@ use peerglass_trace::Source;
 use crate::chunk::Chunk;
 use crate::encode::Encoder;
 use crate::error::OpenError;
-use crate::index::{self, IndexWriter};
+use crate::index::IndexWriter;
 use crate::manifest::{self, Manifest};
 use crate::operations::Operations;
 use crate::platform::{lock, rename};
@@ -23,7 +22,7 @@ use crate::table::{RunMetadata, Table};
 pub(crate) const RECORDS: &str = "records";
 /// The folder of operation indices.
 pub(crate) const OPERATIONS: &str = "operations";
-pub(crate) const SUFFIX: &str = "parquet";
+const SUFFIX: &str = "parquet";
 
 /// The writer of a run's files.
 pub(crate) struct Files {
@@ -211,8 +210,14 @@ pub(crate) fn final_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
     dir.join(folder).join(format!("{number:06}.{SUFFIX}"))
 }
 
-fn temporary_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
+/// Returns the path under which that file is written.
+pub(crate) fn temporary_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
     dir.join(folder).join(format!("{number:06}.{SUFFIX}.part"))
+}
+
+/// Returns whether `path` has the suffix of a complete file.
+pub(crate) fn is_table(path: &Path) -> bool {
+    path.extension().is_some_and(|suffix| suffix == SUFFIX)
 }
 
 /// Lists the complete files in `folder`, in order.
@@ -220,7 +225,7 @@ pub(crate) fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
         let path = entry?.path();
-        if path.extension().is_some_and(|suffix| suffix == SUFFIX) {
+        if is_table(&path) {
             files.push(path);
         }
     }
@@ -242,46 +247,4 @@ pub(crate) fn remove_empty(dir: &Path, folder: bool) {
     if folder {
         let _ = fs::remove_dir(dir);
     }
-}
-
-/// Lists the files of the records in `dir`, in the order of writing. A name alone does not make a
-/// file the run's: its files are numbered from 0 without a gap, and come in pairs.
-fn files_of_run(dir: &Path) -> Vec<PathBuf> {
-    let mut files = Vec::new();
-    for number in 0.. {
-        let [operations, records] = [OPERATIONS, RECORDS].map(|it| final_path(dir, it, number));
-        let is_complete = records.exists() && operations.exists();
-        let is_interrupted = temporary_path(dir, RECORDS, number).exists();
-        if !is_complete && !is_interrupted {
-            break;
-        }
-        files.extend([RECORDS, OPERATIONS].map(|it| temporary_path(dir, it, number)));
-        files.extend([index::path(dir, number), operations]);
-        files.extend(is_complete.then_some(records));
-    }
-    files.retain(|it| it.exists());
-    files
-}
-
-/// Fails if a folder of the run in `dir` holds a foreign table, which readers of a new run would
-/// take for one of its files.
-pub(crate) fn check_replaceable(dir: &Path) -> Result<(), OpenError> {
-    let own = BTreeSet::from_iter(files_of_run(dir));
-    // A missing folder is created later, and that step reports any other error.
-    let tables = [RECORDS, OPERATIONS].map(|it| list(&dir.join(it)).unwrap_or_default());
-    match tables.into_iter().flatten().find(|it| !own.contains(it)) {
-        Some(foreign) => Err(OpenError::Occupied(foreign)),
-        None => Ok(()),
-    }
-}
-
-/// Removes the records of the run in `dir`. The last go first, so that an error leaves no gap.
-pub(crate) fn remove_records(dir: &Path) -> io::Result<()> {
-    files_of_run(dir)
-        .iter()
-        .rev()
-        .try_for_each(fs::remove_file)?;
-    // It stays if it is not empty.
-    let _ = fs::remove_dir(dir.join(index::FOLDER));
-    Ok(())
 }

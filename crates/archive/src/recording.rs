@@ -9,9 +9,10 @@ use peerglass_trace::{Capture, Record, Recorder, RunHeader};
 
 use crate::chunk::Chunk;
 use crate::error::OpenError;
-use crate::files::{Existing, Files, check_replaceable, remove_empty, remove_records};
+use crate::files::{Existing, Files, remove_empty};
 use crate::manifest::{Manifest, State};
 use crate::renumbering::{EarlierRun, Renumbering};
+use crate::replace::{check_replaceable, remove_records};
 use crate::shapes::Shapes;
 use crate::writer::{Message, Sink, Writer};
 

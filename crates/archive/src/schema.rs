@@ -108,9 +108,12 @@ pub(crate) fn columns() -> Vec<Column> {
         .collect()
 }
 
-/// Returns the metadata entry with the run's header, which every file has.
+/// The key of the run's header in the metadata of every file.
+pub(crate) const RUN: &str = "peerglass";
+
+/// Returns the metadata entry with the run's header.
 pub(crate) fn run(header: &RunHeader) -> KeyValue {
-    KeyValue::new("peerglass".to_owned(), header.to_json())
+    KeyValue::new(RUN.to_owned(), header.to_json())
 }
 
 /// Returns the writer properties of an operation index. `seal` is the checksum that validates the

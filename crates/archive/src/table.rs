@@ -15,12 +15,11 @@ use peerglass_trace::RunHeader;
 
 use crate::encode::Encoder;
 use crate::files::to_io_error;
+use crate::footer::PARQUET;
 use crate::schema;
 
 /// Size of the write buffer, in bytes. Larger pages bypass it.
 const BUFFER: usize = 1 << 17;
-/// The magic number at the start of a Parquet file.
-const MAGIC: &[u8] = b"PAR1";
 
 /// A record file that is being written.
 #[derive(Debug)]
@@ -63,10 +62,10 @@ impl Table {
 impl<W: Write> Table<W> {
     pub(crate) fn new(out: W, metadata: RunMetadata) -> io::Result<Self> {
         let mut out = BufWriter::with_capacity(BUFFER, out);
-        out.write_all(MAGIC)?;
+        out.write_all(&PARQUET)?;
         Ok(Self {
             out,
-            written: MAGIC.len() as u64,
+            written: PARQUET.len() as u64,
             groups: Vec::new(),
             metadata,
         })

@@ -14,13 +14,13 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-use parquet::file::metadata::ParquetMetaDataReader;
 use peerglass_trace::replay::index::{Part, READABLE, VERSION};
 
 use super::Indexer;
 use crate::Run;
 use crate::chunk::Chunk;
 use crate::files::{OPERATIONS, RECORDS, final_path};
+use crate::footer::{PARQUET, footer, metadata};
 
 pub(crate) const FOLDER: &str = "index";
 /// The key of the seal in the metadata of a file of operations.
@@ -152,27 +152,10 @@ impl Stored {
 fn seal(previous: u32, directory: &[u8], records: &Path) -> Option<u32> {
     let mut hasher = crc32fast::Hasher::new_with_initial(previous);
     hasher.update(directory);
-    hasher.update(&footer(records, *b"PAR1")?);
+    hasher.update(&footer(records, PARQUET)?);
     Some(hasher.finalize())
 }
 
 fn stored_seal(operations: &Path) -> Option<u32> {
-    let metadata = ParquetMetaDataReader::decode_metadata(&footer(operations, *b"PAR1")?).ok()?;
-    let mut pairs = metadata.file_metadata().key_value_metadata()?.iter();
-    let pair = pairs.find(|pair| pair.key == SEAL)?;
-    pair.value.as_ref()?.parse().ok()
-}
-
-/// Reads the footer of a file that ends like Parquet: with the footer, its length, and `magic`.
-fn footer(path: &Path, magic: [u8; 4]) -> Option<Vec<u8>> {
-    let mut file = File::open(path).ok()?;
-    let mut end = [[0; 4]; 2];
-    let size = file.seek(SeekFrom::End(-8)).ok()?;
-    file.read_exact(end.as_flattened_mut()).ok()?;
-    let length = (end[1] == magic).then_some(u32::from_le_bytes(end[0]))?;
-    file.seek(SeekFrom::Start(size.checked_sub(length.into())?))
-        .ok()?;
-    let mut footer = vec![0; length as usize];
-    file.read_exact(&mut footer).ok()?;
-    Some(footer)
+    metadata(operations, SEAL)?.parse().ok()
 }
