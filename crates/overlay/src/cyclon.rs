@@ -12,6 +12,8 @@
 //!                                                                    so departed peers drop out
 //! ```
 //!
+//! Unlike in the paper, a partner that answers stays in a view that has room for it.
+//!
 //! Every peer appears in about the same number of views, and each view is a fresh random sample of
 //! all peers. This is *peer sampling*: a protocol that needs a random peer takes one from its view.
 //!

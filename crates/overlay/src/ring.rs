@@ -26,7 +26,7 @@
 //! | providers | messages, relative to a flood |
 //! |---|---|
 //! | 30 | less than a quarter |
-//! | 1 | about half |
+//! | 1 | about three quarters, on average over ten graphs |
 //! | none | more than twice as many |
 //!
 //! In all other respects this is a flooding peer: it wraps a [`Flood`] and sets its time to live.

@@ -42,6 +42,19 @@ fn in_degrees_are_balanced_and_departed_peers_vanish() {
     assert_eq!(reached(&sim, known), 200);
 }
 
+#[test]
+fn a_shuffle_removes_no_link_while_the_views_have_room() {
+    let mut sim = world::<Cyclon>(2, 1, Config::default());
+    run(&mut sim, 20);
+    // A partner is out of the view only while its answer is on the way.
+    let mut samples = 0;
+    for _ in 0..100 {
+        run(&mut sim, 1);
+        samples += usize::from(in_degrees(&sim).len() == 2);
+    }
+    assert!(samples > 90, "{samples}");
+}
+
 /// Returns the success rate of 1,000 searches, and the messages per search.
 fn found(quorum: u32) -> (f64, f64) {
     let config = Config {

@@ -90,8 +90,8 @@ fn a_flood_ends_at_its_ttl() {
 }
 
 /// Returns the mean messages of 20 searches for an item that `holders` of 300 peers provide.
-fn cost<D: Discovery>(holders: u32) -> f64 {
-    let mut sim = world::<D>(300, 4, D::Config::default());
+fn cost<D: Discovery>(holders: u32, seed: u64) -> f64 {
+    let mut sim = world::<D>(300, seed, D::Config::default());
     run(&mut sim, 120);
     for i in 0..holders {
         let number = u64::from(i);
@@ -114,16 +114,19 @@ fn cost<D: Discovery>(holders: u32) -> f64 {
 
 #[test]
 fn a_ring_is_cheap_for_popular_items_and_costly_for_absent_ones_in_long_tier() {
-    let relative_to_flood = |holders| cost::<Ring>(holders) / cost::<Flood>(holders);
-    let [many, one, absent] = [30, 1, 0].map(relative_to_flood);
+    let relative_to_flood =
+        |holders, seed| cost::<Ring>(holders, seed) / cost::<Flood>(holders, seed);
+    let [many, absent] = [30, 0].map(|holders| relative_to_flood(holders, 4));
+    // The cost of a rare item depends much on where its only holder lies in the graph.
+    let one = (0..10).map(|seed| relative_to_flood(1, seed)).sum::<f64>() / 10.0;
     assert!(many < 0.25, "{many}");
-    assert!((0.4..0.6).contains(&one), "{one}");
+    assert!((0.65..0.85).contains(&one), "{one}");
     assert!(absent > 2.0, "{absent}");
 }
 
 #[test]
 fn walks_are_shorter_for_popular_items() {
-    let [many, one] = [30, 1].map(cost::<Walk>);
+    let [many, one] = [30, 1].map(|holders| cost::<Walk>(holders, 4));
     assert!(
         many < 100.0 && one > 3.0 * many,
         "{many} and {one} messages"
