@@ -144,6 +144,11 @@ pub(crate) fn transfer_time(bytes: u64, rate: u64) -> Duration {
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX)).min(Duration::from_secs(86_400))
 }
 
+/// Returns whether an upload that takes `time` has over twice the rate of one that takes `other`.
+pub(crate) fn is_much_faster(time: Option<Duration>, other: Option<Duration>) -> bool {
+    time.is_some_and(|it| Some(2 * it) < other)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

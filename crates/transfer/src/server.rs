@@ -163,7 +163,7 @@ impl Server {
 
     fn cancel(&mut self, from: Peer, cid: &Cid) {
         if let Some(list) = self.clients.get_mut(&from) {
-            list.withdraw_queued(|want| want.cid == *cid);
+            list.cancel(cid);
         }
         self.remove_entry(from, cid);
     }

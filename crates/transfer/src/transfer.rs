@@ -7,7 +7,7 @@
 use core::cell::LazyCell;
 
 use peerglass_core::protocol::PROGRESS_INTERVAL;
-use peerglass_core::{Cx, Operation, Peer, Protocol, Show};
+use peerglass_core::{Cx, Operation, Peer, Protocol, Show, Time};
 use peerglass_store::Cid;
 
 use crate::client::{Client, Env};
@@ -130,8 +130,7 @@ impl Transfer {
     /// Reports that the driver has written or discarded `bytes` of block data for `peer`. See
     /// [`Config::outstanding_bytes`].
     pub fn written(&mut self, peer: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
-        self.server.on_written(peer, bytes, None);
-        self.finish(cx);
+        self.advance_upload(peer, bytes, None, cx);
     }
 
     /// Reports that the wants sent to `peer` were lost, although it is reachable. They go to other
@@ -154,7 +153,7 @@ impl Transfer {
     }
 
     /// Reports that the driver requested `cid` itself, so the block does not count as unsolicited.
-    pub(crate) fn on_asked_by_driver(&mut self, cid: &Cid, now: peerglass_core::Time) {
+    pub(crate) fn on_asked_by_driver(&mut self, cid: &Cid, now: Time) {
         self.client.history.insert(cid, now);
     }
 
@@ -194,7 +193,7 @@ impl Transfer {
     }
 
     /// Returns the peers that are fetching from this one.
-    pub(crate) fn takers(&self, now: peerglass_core::Time) -> impl Iterator<Item = Peer> {
+    pub(crate) fn takers(&self, now: Time) -> impl Iterator<Item = Peer> {
         self.server.takers(now)
     }
 
@@ -253,6 +252,16 @@ impl Transfer {
         let held = self.outbox.flush(self.lookups.len() > 0, cx);
         if held && !core::mem::replace(&mut self.flushing, true) {
             cx.wake_in(cx.config().coalesce, Timer::Flush);
+        }
+    }
+
+    /// Handles written bytes. If they end an upload, the wants that have waited for it leave.
+    fn advance_upload(&mut self, to: Peer, bytes: u64, at: Option<Time>, cx: &mut Cx<'_, Self>) {
+        let was_uploading = self.server.is_uploading(to);
+        self.server.on_written(to, bytes, at);
+        match was_uploading && !self.server.is_uploading(to) {
+            true => self.run(cx, |_, _| ()),
+            false => self.finish(cx),
         }
     }
 
@@ -340,9 +349,8 @@ impl Protocol for Transfer {
     }
 
     fn on_written(&mut self, to: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {
-        self.server.on_written(to, bytes, Some(cx.now()));
         self.client.on_written(to, cx.now());
-        self.finish(cx);
+        self.advance_upload(to, bytes, Some(cx.now()), cx);
     }
 
     fn on_arriving(&mut self, from: Peer, bytes: u64, cx: &mut Cx<'_, Self>) {

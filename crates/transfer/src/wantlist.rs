@@ -34,6 +34,13 @@ pub(crate) enum Status {
     Stored(u32),
 }
 
+/// A block that the driver has yet to write.
+#[derive(Clone, Copy, Debug)]
+struct Write {
+    block: Block,
+    is_cancelled: bool,
+}
+
 /// The blocks queued for a client, by descending priority and then in FIFO order.
 type Queue = BTreeMap<(Reverse<i32>, u64), (Block, Want)>;
 
@@ -49,7 +56,7 @@ pub(crate) struct Wantlist {
     /// The bytes that the driver has yet to write.
     outstanding: u64,
     /// The blocks of the `outstanding` bytes, newest first.
-    writing: VecDeque<Block>,
+    writing: VecDeque<Write>,
     /// The number of blocks queued so far, which keeps equal priorities in FIFO order.
     counter: u64,
     /// The start of the current [`SEND_AHEAD`] period.
@@ -125,14 +132,23 @@ impl Wantlist {
         self.entries.is_empty() && self.queue.is_empty() && self.outstanding == 0
     }
 
-    pub(crate) fn unwritten_bytes(&self) -> u64 {
-        self.outstanding
+    /// Drops the block of a cancelled want from the queue, or notes that it is too late for that.
+    pub(crate) fn cancel(&mut self, cid: &Cid) {
+        self.withdraw_queued(|want| want.cid == *cid);
+        (self.writing.iter_mut()).for_each(|it| it.is_cancelled |= it.block.cid == *cid);
+    }
+
+    /// Returns the blocks that are still being written although their wants were cancelled.
+    pub(crate) fn cancelled_writes(&self) -> impl Iterator<Item = Block> {
+        let cancelled = self.writing.iter().filter(|it| it.is_cancelled);
+        cancelled.map(|it| it.block)
     }
 
     /// Returns whether a block is queued or being written, so that a repeated want needs no copy.
     pub(crate) fn is_sending(&self, cid: &Cid) -> bool {
         let queued = self.queue.values().map(|(block, _)| block);
-        queued.chain(&self.writing).any(|block| block.cid == *cid)
+        let writing = self.writing.iter().map(|it| &it.block);
+        queued.chain(writing).any(|block| block.cid == *cid)
     }
 
     pub(crate) fn push(&mut self, block: Block, want: Want) {
@@ -168,7 +184,10 @@ impl Wantlist {
         let (_, (block, want)) = self.queue.pop_first()?;
         self.queued_bytes -= u64::from(block.size);
         if limit.is_some() && block.size > 0 {
-            self.writing.push_front(block);
+            self.writing.push_front(Write {
+                block,
+                is_cancelled: false,
+            });
             self.outstanding += u64::from(block.size);
         }
         Some((block, want))
@@ -189,8 +208,8 @@ impl Wantlist {
     pub(crate) fn written(&mut self, bytes: u64) {
         self.outstanding = self.outstanding.saturating_sub(bytes);
         let mut sum = 0;
-        self.writing.retain(|block| {
-            sum += u64::from(block.size);
+        self.writing.retain(|it| {
+            sum += u64::from(it.block.size);
             sum <= self.outstanding
         });
     }

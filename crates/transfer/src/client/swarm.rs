@@ -17,6 +17,7 @@ use peerglass_store::Cid;
 use super::{Client, Env};
 use crate::cancels::Delay;
 use crate::link::{Link, LinkStats};
+use crate::rate::is_much_faster;
 use crate::schedule::NextOffer;
 use crate::session::Session;
 use crate::source::{Blocks, Role, Source, State};
@@ -275,7 +276,7 @@ impl Client {
     /// Returns whether `peer` has reported less than half of `ours`, the time for our own uploads.
     fn is_fast_member(&self, peer: Peer, ours: Option<Duration>) -> bool {
         let theirs = self.links.get(&peer).and_then(|it| it.upload_time);
-        theirs.is_some_and(|it| Some(2 * it) < ours)
+        is_much_faster(theirs, ours)
     }
 
     /// Returns how long a leaf's cancels at `members` members may wait for those of later leaves.

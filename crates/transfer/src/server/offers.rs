@@ -8,6 +8,7 @@ use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
 use super::uplink::{LARGE_BLOCK, Uplink};
+use crate::rate::is_much_faster;
 use crate::wire::{ENTRY_BYTES, Signal};
 use crate::{Block, Want, WantKind};
 
@@ -116,7 +117,7 @@ impl Offers {
         let signal = Signal::of(want);
         if let Signal::UploadTime(time) = signal {
             member.upload_time = Some(time);
-            self.uplink.has_slow_member |= self.uplink.is_slow_member(time);
+            self.uplink.has_slow_member |= is_much_faster(self.uplink.upload_time(), Some(time));
         }
         if want.cancel && signal != Signal::Received {
             self.uplink.on_cancel();
@@ -128,15 +129,16 @@ impl Offers {
         }
     }
 
-    /// Returns whether `member` has reported less than half our upload rate.
+    /// Returns whether `member` has reported less than half our upload rate. It is not compared
+    /// with other members, so that a false report cannot make the others look slow.
     pub(super) fn is_slow(&self, member: &Member) -> bool {
-        (member.upload_time).is_some_and(|time| self.uplink.is_slow_member(time))
+        is_much_faster(self.uplink.upload_time(), member.upload_time)
     }
 
     /// Returns whether we are a seeder, and `peer` has reported over twice our rate.
     pub(super) fn is_fast(&self, peer: Peer) -> bool {
         let time = self.members.get(&peer).and_then(|it| it.upload_time);
-        self.uplink.is_seeder && time.is_some_and(|it| Some(2 * it) < self.uplink.upload_time())
+        self.uplink.is_seeder && is_much_faster(time, self.uplink.upload_time())
     }
 
     /// Returns whether an upload of `cid` has timed out, but would not have with the current,

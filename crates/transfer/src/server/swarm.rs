@@ -42,10 +42,11 @@ impl Server {
         self.offers.uplink.upload_time()
     }
 
-    /// Returns whether a message to `peer` would wait behind a block. A cancel ends an offer, but
-    /// does not recall a block that is being written.
+    /// Returns whether a message to `peer` would wait behind an offered block. A cancel ends the
+    /// offer, but does not recall a block that is being written.
     pub(crate) fn is_uploading(&self, peer: Peer) -> bool {
-        let is_writing = |list: &Wantlist| list.unwritten_bytes() >= LARGE_BLOCK;
+        let is_large = |block: Block| u64::from(block.size) >= LARGE_BLOCK;
+        let is_writing = |list: &Wantlist| list.cancelled_writes().any(is_large);
         self.offers.is_uploading(peer) || self.clients.get(&peer).is_some_and(is_writing)
     }
 

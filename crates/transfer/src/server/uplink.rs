@@ -200,12 +200,6 @@ impl Uplink {
             || self.is_seeder && self.measured.is_some_and(|it| it.is_growing)
     }
 
-    /// Returns whether a member with this upload time has less than half our rate. It is not
-    /// compared with other members, so that a false report cannot make the others look slow.
-    pub(super) fn is_slow_member(&self, upload_time: Duration) -> bool {
-        (self.upload_time()).is_some_and(|ours| upload_time > 2 * ours)
-    }
-
     /// Returns how long a [`SLOT`] takes on the uplink. On a slow one, the first offers time out
     /// long before one is acknowledged, and the timeout is the estimate.
     pub(super) fn upload_time(&self) -> Option<Duration> {

@@ -111,18 +111,67 @@ fn a_delayed_cancel_does_not_withdraw_a_newer_want() {
     assert_eq!(bench.wants(), []);
 }
 
-#[test]
-fn a_request_does_not_queue_behind_an_upload_that_was_cancelled_too_late() {
+/// Returns a receiver whose driver is writing a large block for `B`, which `B` may have cancelled.
+fn uploading(cancel: bool) -> Bench {
     let mut bench = receiver();
     bench.config.outstanding_bytes = Some(256 << 10);
     let stored = want(leaf(100), WantKind::Block, 1);
     bench.list(B, false, vec![stored]);
     bench.found(stored.cid, Some(1 << 20));
     assert_eq!(bench.blocks(), [(B, stored.cid)]);
-    let cancel = true;
-    bench.list(B, false, vec![Want { cancel, ..stored }]);
+    if cancel {
+        bench.list(B, false, vec![Want { cancel, ..stored }]);
+    }
+    bench
+}
+
+#[test]
+fn a_request_does_not_queue_behind_an_upload_that_was_cancelled_too_late() {
+    let mut bench = uploading(true);
     offer(&mut bench, B, 2);
     assert_eq!(bench.wants(), []);
     offer(&mut bench, Peer(3), 2);
     assert!(bench.wants().contains(&(Peer(3), 'B', leaf(2))));
+}
+
+#[test]
+fn a_request_leaves_as_soon_as_the_cancelled_upload_is_written() {
+    let mut bench = uploading(true);
+    offer(&mut bench, B, 2);
+    bench.act(|transfer, cx| transfer.written(B, 1 << 20, cx));
+    assert!(bench.wants().contains(&(B, 'B', leaf(2))));
+}
+
+#[test]
+fn a_download_in_the_other_direction_holds_up_no_request() {
+    let mut bench = uploading(false);
+    offer(&mut bench, B, 2);
+    assert!(bench.wants().contains(&(B, 'B', leaf(2))));
+}
+
+#[test]
+fn a_much_faster_member_gets_its_cancel_at_once() {
+    let mut bench = receiver();
+    // Our upload to `A` takes a second.
+    let stored = want(leaf(100), WantKind::Have, Signal::Member.want_priority(1));
+    bench.list(A, false, vec![stored]);
+    bench.found(stored.cid, Some(1 << 20));
+    let kind = WantKind::Block;
+    bench.list(A, false, vec![Want { kind, ..stored }]);
+    bench.found(stored.cid, Some(1 << 20));
+    bench.now += Duration::from_secs(1);
+    let signal = |signal: Signal| Want {
+        cancel: true,
+        priority: signal.cancel_priority(),
+        ..stored
+    };
+    bench.list(A, false, vec![signal(Signal::Received)]);
+    let [fast, equal] = [Peer(3), Peer(4)];
+    for (peer, millis) in [(fast, 100), (equal, 1_000)] {
+        let time = Signal::UploadTime(Duration::from_millis(millis));
+        bench.list(peer, false, vec![signal(time)]);
+    }
+    offer(&mut bench, B, 2);
+    let is_cancelled = |peer| bench.wants().contains(&(peer, 'C', leaf(2)));
+    assert_eq!([fast, equal].map(is_cancelled), [true, false]);
 }
