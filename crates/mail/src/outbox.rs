@@ -397,7 +397,7 @@ fn index_key(id: Id) -> u64 {
     (id.number() ^ (id.number() >> 64)) as u64
 }
 
-/// Leaves shared attributes to the [`Interner`], so that the output grows as the memory does.
+/// Leaves shared attributes to the [`Interner`], so that the output grows about as the memory does.
 impl fmt::Debug for Draft {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {

@@ -180,14 +180,15 @@ class Module:
         return demo_of(self, self._choose("bug", self.bugs, bug or None).search)
 
     def _demo(self, name: str | None) -> Demo:
+        if isinstance(name, type):
+            advice = f"pass it as `protocol={name.__name__}`"
+            raise PeerglassError(f"a class is not a demonstration: {advice}")
         return self._choose("demonstration", self.demos, name)
 
     def _choose(self, kind: str, options: Sequence[Named], name: str | None) -> Named:
         for option in options:
             if name is None or option.name == str(name).replace("_", "-"):
                 return option
-        if isinstance(name, type):
-            raise PeerglassError(f"a class is not a {kind}: pass it as `protocol={name.__name__}`")
         names = [option.name for option in options]
         near = difflib.get_close_matches(str(name), names, 1)
         hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(names)}"

@@ -26,6 +26,7 @@ from itertools import combinations, product
 from typing import Any
 
 import peerglass as pg
+from peerglass._search.story import shown
 from peerglass.course import Bug, Check, Demo, Figure, Module, Script
 from peerglass.course._search import Explore
 from peerglass.course.crdts import Counts, ORSet, PNCounter, Replica, Tagged
@@ -46,7 +47,8 @@ def strong_convergence(world: pg.World) -> None:
 
 def difference(a: Replica, b: Replica) -> str:
     if a.value() == b.value():
-        return f"both read {a.value()}, but their payloads are {a.payload} and {b.payload}"
+        payloads = f"{shown(a.payload)} and {shown(b.payload)}"
+        return f"both read {a.value()}, but their payloads are {payloads}"
     return f"they read {a.value()} and {b.value()}"
 
 
