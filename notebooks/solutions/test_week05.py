@@ -136,15 +136,15 @@ def test_exercise_3_five_calls_reach_99_percent(week: ModuleType) -> None:
     assert reached(4) < 0.99 < reached(5)
 
 
-def test_exercise_4_views_forget_within_eleven_periods() -> None:
+def test_exercise_4_views_forget_within_eight_periods() -> None:
     run = course.load("peer-sampling").run("cyclon").run
     up = {node["id"] for node in run.topology().nodes if node["up"]}
     stale = {}
     for second in range(8, 22):
         edges = run.topology(second).edges
         stale[second] = sum(it["source"] in up and it["target"] not in up for it in edges)
-    assert stale[8] == 31 and stale[14] == 31 - 15
-    assert [second for second, count in stale.items() if count == 0] == [19, 20, 21]
+    assert stale[8] == 31 and stale[14] == 31 - 23
+    assert [second for second, count in stale.items() if count == 0] == list(range(16, 22))
 
 
 def test_exercise_5_a_small_passive_view_leaves_fragments(week: ModuleType) -> None:
