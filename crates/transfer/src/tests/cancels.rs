@@ -152,12 +152,13 @@ fn a_download_in_the_other_direction_holds_up_no_request() {
 #[test]
 fn a_much_faster_member_gets_its_cancel_at_once() {
     let mut bench = receiver();
-    // Our upload to `A` takes a second.
+    let [fast, equal, taker] = [3, 4, 5].map(Peer);
+    // Our own upload takes a second.
     let stored = want(leaf(100), WantKind::Have, Signal::Member.want_priority(1));
-    bench.list(A, false, vec![stored]);
+    bench.list(taker, false, vec![stored]);
     bench.found(stored.cid, Some(1 << 20));
     let kind = WantKind::Block;
-    bench.list(A, false, vec![Want { kind, ..stored }]);
+    bench.list(taker, false, vec![Want { kind, ..stored }]);
     bench.found(stored.cid, Some(1 << 20));
     bench.now += Duration::from_secs(1);
     let signal = |signal: Signal| Want {
@@ -165,8 +166,7 @@ fn a_much_faster_member_gets_its_cancel_at_once() {
         priority: signal.cancel_priority(),
         ..stored
     };
-    bench.list(A, false, vec![signal(Signal::Received)]);
-    let [fast, equal] = [Peer(3), Peer(4)];
+    bench.list(taker, false, vec![signal(Signal::Received)]);
     for (peer, millis) in [(fast, 100), (equal, 1_000)] {
         let time = Signal::UploadTime(Duration::from_millis(millis));
         bench.list(peer, false, vec![signal(time)]);
