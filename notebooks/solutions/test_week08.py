@@ -72,6 +72,7 @@ def test_a_fast_clock_defeats_a_later_write(week: ModuleType) -> None:
 
 def test_predictions_of_carts(week: ModuleType) -> None:
     assert week.values(week.by_union) == [["milk", "tea"]] * 3
+    assert "they read [] and ['milk']" in " ".join(week.without_tags.violation.split())
     assert week.values(week.play(week.TwoPhase, week.shopping)) == [["tea"]] * 3
     assert week.values(week.two_phase) == [["tea"]] * 3
     assert week.values(week.observed) == [["milk"]] * 3

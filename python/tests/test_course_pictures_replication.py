@@ -168,7 +168,7 @@ def test_each_timeline_of_the_counter_ends_with_the_sum_of_the_updates() -> None
 
 def test_the_cart_labels_a_second_addition_of_the_same_element() -> None:
     additions = labels(default("crdts", "shopping-cart")[1], 0)
-    assert additions[-3:] == ["{milk 0.1}", "{milk 0.1, milk 0.2}", "{milk 0.2, tea 2.1}"]
+    assert additions[-3:] == ["{milk p0.1}", "{milk p0.1, milk p0.2}", "{milk p0.2, tea p2.1}"]
 
 
 def test_the_captions_of_the_cart_tell_the_removal() -> None:

@@ -13,7 +13,7 @@ import pytest
 from demos import run_of, sent
 from generated import seeds
 from peerglass import course, history
-from peerglass.course.crdts import Replica
+from peerglass.course.crdts import PNCounter, Replica
 from peerglass.course.lessons import m22_anti_entropy, m24_isolation
 from peerglass.course.quorums import Voting
 
@@ -136,7 +136,16 @@ def test_a_concurrent_add_wins_and_an_observed_one_is_removed() -> None:
 
 def test_a_counter_warns_of_an_update_that_it_takes_for_an_addition() -> None:
     with pytest.warns(UserWarning, match='takes "remove" for "add"'):
-        run_of("crdts", asks=[pg.ask(0, ("remove", 4), 0.1)])
+        report = course.load("crdts").run(asks=[pg.ask(0, ("remove", 4), 0.1)])
+    assert "measured 4; theory gives the sum of all updates = 4" in " ".join(str(report).split())
+
+
+def test_a_replica_without_a_value_is_told_which_method_it_lacks() -> None:
+    class Mute(Replica):
+        initial, update, merge = PNCounter.initial, PNCounter.update, PNCounter.merge
+
+    with pytest.raises(NotImplementedError, match="Mute lacks the method `value`"):
+        pg.Scenario(Mute, peers=2, asks=[pg.ask(0, "read")]).simulate()
 
 
 def test_replicas_that_read_the_same_are_told_apart_by_their_payloads() -> None:

@@ -59,16 +59,20 @@ class Replica(pg.Protocol):
             cx.step("merge", says=says, why=f"despite new updates, its value stays {before}")
 
     def initial(self, replicas: int) -> Any:
-        raise NotImplementedError
+        raise _missing(self, "initial")
 
     def value(self) -> Any:
-        raise NotImplementedError
+        raise _missing(self, "value")
 
     def update(self, operation: str, argument: Any, me: int) -> Any:
-        raise NotImplementedError
+        raise _missing(self, "update")
 
     def merge(self, x: Any, y: Any) -> Any:
-        raise NotImplementedError
+        raise _missing(self, "merge")
+
+
+def _missing(replica: Replica, method: str) -> NotImplementedError:
+    return NotImplementedError(f"{type(replica).__name__} lacks the method `{method}`: define it")
 
 
 class PNCounter(Replica):
@@ -139,4 +143,4 @@ class ORSet(Replica):
 
 def _written(pairs: Tagged) -> list[str]:
     """Returns the elements with their tags. Updates count from 1, so the number 0 is no tag."""
-    return [f"{element} {peer}.{n}" if n else str(element) for element, peer, n in sorted(pairs)]
+    return [f"{element} p{peer}.{n}" if n else str(element) for element, peer, n in sorted(pairs)]

@@ -105,14 +105,19 @@ def restarted(scenario: Callable[..., pg.Scenario], *updates: tuple[int, Any]) -
     )
 
 
+def additions(history: list[pg.Call]) -> list[pg.Call]:
+    """Returns a counter's updates. It adds whatever they are called, with a warning."""
+    return [call for call in history if call.call not in ("read", "sync")]
+
+
 def total(run: pg.Run) -> int:
-    return sum(call.call[1] for call in run.history if call.call[0] == "add")
+    return sum(call.call[1] for call in additions(run.history))
 
 
 def counts_all(world: pg.World) -> None:
     """A counter is the sum of the updates that its replica has seen."""
     amounts: defaultdict[int, list[int]] = defaultdict(list)
-    for call in [it for it in world.history if it.call[0] == "add"]:
+    for call in additions(world.history):
         amounts[int(call.peer)].append(call.call[1])
     for peer in [peer for peer in world.peers if peer.up]:
         seen = sum(amounts[origin][count - 1] for origin, count in peer.state.updates)
