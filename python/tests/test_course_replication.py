@@ -135,9 +135,14 @@ def test_a_concurrent_add_wins_and_an_observed_one_is_removed() -> None:
 
 
 def test_a_counter_warns_of_an_update_that_it_takes_for_an_addition() -> None:
-    with pytest.warns(UserWarning, match='takes "remove" for "add"'):
+    with pytest.warns(UserWarning, match='"remove" is not an update of this type, which adds'):
         report = course.load("crdts").run(asks=[pg.ask(0, ("remove", 4), 0.1)])
-    assert "measured 4; theory gives the sum of all updates = 4" in " ".join(str(report).split())
+    assert "merged value" in str(course.load("crdts").run()) and "merged value" not in str(report)
+
+
+def test_a_set_warns_of_an_update_that_it_takes_for_a_removal() -> None:
+    with pytest.warns(UserWarning, match='"Add" is not an update of this type, which removes'):
+        course.load("crdts").run("shopping-cart", asks=[pg.ask(0, ("Add", "tea"), 0.1)])
 
 
 def test_a_replica_without_a_value_is_told_which_method_it_lacks() -> None:
@@ -163,7 +168,9 @@ def test_replicas_that_read_the_same_are_told_apart_by_their_payloads() -> None:
             return tuple(dict.fromkeys(x + y))
 
     asks = [pg.ask(0, ("add", "a")), pg.ask(1, ("add", "b"))]
-    violation = course.load("crdts").check(protocol=Listed, asks=asks).violation or ""
+    report = course.load("crdts").check(protocol=Listed, asks=asks)
+    assert report.title == "Listed"
+    violation = report.violation or ""
     assert "payloads are ('a', 'b') and ('b', 'a')" in " ".join(violation.split())
 
 

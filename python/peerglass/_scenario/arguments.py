@@ -42,8 +42,8 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], invariants: Iterable[Any]) 
         )
     if keys.get("protocol") not in (None, "python"):
         raise PeerglassError(
-            f"both a class and protocol={keys['protocol']!r} are given: remove one of them, or "
-            "pass a class itself instead of its name"
+            f"both a class and protocol={keys['protocol']!r} are given: remove one of them. "
+            "To run another class, pass it without quotes"
         )
     for key in ("fifo", "permanent_crashes"):
         if key in keys:

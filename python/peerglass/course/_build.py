@@ -78,6 +78,8 @@ def _with_variant(scenario: Scenario, variant: type, given: Mapping[str, Any]) -
         for name, value in resolve(scenario).keys.get("parameters", {}).items()
         if name not in given and hasattr(variant, name) and getattr(original, name, ...) == value
     }
+    if scenario.title == main.__name__ and not issubclass(variant, original):
+        attributes["title"] = variant.__name__
     if original is main:
         return scenario.but(attributes, protocol=variant)
     return scenario.but(attributes, classes=replaced_classes(scenario, [variant]))

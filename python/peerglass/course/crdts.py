@@ -75,6 +75,10 @@ def _missing(replica: Replica, method: str) -> NotImplementedError:
     return NotImplementedError(f"{type(replica).__name__} lacks the method `{method}`: define it")
 
 
+def _warn_of(operation: str, effect: str) -> None:
+    warnings.warn(f'"{operation}" is not an update of this type, which {effect}', stacklevel=2)
+
+
 class PNCounter(Replica):
     """("add", n) raises the replica's own entry of P, or of N if n is negative."""
 
@@ -87,9 +91,7 @@ class PNCounter(Replica):
 
     def update(self, operation: str, argument: int, me: int) -> Counts:
         if operation != "add":
-            warnings.warn(
-                f'a counter takes "{operation}" for "add": subtract with ("add", -n)', stacklevel=1
-            )
+            _warn_of(operation, 'adds its amount: write ("add", n), or ("add", -n) to subtract')
         p, n = map(list, self.payload)
         (p if argument > 0 else n)[me] += abs(argument)
         return tuple(p), tuple(n)
@@ -126,6 +128,8 @@ class ORSet(Replica):
         added, removed = self.payload
         if operation == "add":
             return added | {(argument, me, self.count)}, removed
+        if operation != "remove":
+            _warn_of(operation, 'removes its element: write ("add", e) or ("remove", e)')
         return added, removed | {pair for pair in added if pair[0] == argument}
 
     def merge(self, x: tuple[Tagged, Tagged], y: tuple[Tagged, Tagged]) -> tuple[Tagged, Tagged]:

@@ -105,19 +105,18 @@ def restarted(scenario: Callable[..., pg.Scenario], *updates: tuple[int, Any]) -
     )
 
 
-def additions(history: list[pg.Call]) -> list[pg.Call]:
-    """Returns a counter's updates. It adds whatever they are called, with a warning."""
+def updates_in(history: list[pg.Call]) -> list[pg.Call]:
     return [call for call in history if call.call not in ("read", "sync")]
 
 
 def total(run: pg.Run) -> int:
-    return sum(call.call[1] for call in additions(run.history))
+    return sum(call.call[1] for call in updates_in(run.history))
 
 
 def counts_all(world: pg.World) -> None:
     """A counter is the sum of the updates that its replica has seen."""
     amounts: defaultdict[int, list[int]] = defaultdict(list)
-    for call in additions(world.history):
+    for call in updates_in(world.history):
         amounts[int(call.peer)].append(call.call[1])
     for peer in [peer for peer in world.peers if peer.up]:
         seen = sum(amounts[origin][count - 1] for origin, count in peer.state.updates)
@@ -179,7 +178,8 @@ def semilattice(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
 
 def counted(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     yield from semilattice(scenario, run)
-    if isinstance(value := run.states[0].value(), int):
+    only_adds = all(it.call[0] == "add" for it in updates_in(run.history))
+    if only_adds and isinstance(value := run.states[0].value(), int):
         yield derived("the merged value", value, total(run), "the sum of all updates")
 
 
