@@ -6,7 +6,7 @@ use std::{fmt, io};
 use peerglass_trace::RunHeader;
 use thiserror::Error;
 
-use crate::files::{OPERATIONS, RECORDS, is_table};
+use crate::layout::{OPERATIONS, RECORDS, is_table};
 
 /// An error opening a directory to write or read a run.
 #[derive(Debug, Error)]

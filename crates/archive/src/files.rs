@@ -11,18 +11,13 @@ use crate::chunk::Chunk;
 use crate::encode::Encoder;
 use crate::error::OpenError;
 use crate::index::IndexWriter;
+use crate::layout::{OPERATIONS, RECORDS, final_path, temporary_path};
 use crate::manifest::{self, Manifest};
 use crate::operations::Operations;
 use crate::platform::{lock, rename};
 use crate::renumbering::Renumbering;
 use crate::schema::{FILE, GROUP, GROUP_BYTES, PAGE};
 use crate::table::{RunMetadata, Table};
-
-/// The folder of record files.
-pub(crate) const RECORDS: &str = "records";
-/// The folder of operation indices.
-pub(crate) const OPERATIONS: &str = "operations";
-const SUFFIX: &str = "parquet";
 
 /// The writer of a run's files.
 pub(crate) struct Files {
@@ -203,39 +198,6 @@ pub(crate) fn to_io_error(error: ParquetError) -> io::Error {
         },
         other => io::Error::other(other),
     }
-}
-
-/// Returns the final path of the file with this number in `folder`.
-pub(crate) fn final_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
-    dir.join(folder).join(format!("{number:06}.{SUFFIX}"))
-}
-
-/// Returns the path under which that file is written.
-pub(crate) fn temporary_path(dir: &Path, folder: &str, number: u32) -> PathBuf {
-    dir.join(folder).join(format!("{number:06}.{SUFFIX}.part"))
-}
-
-/// Returns whether `path` has the suffix of a complete file.
-pub(crate) fn is_table(path: &Path) -> bool {
-    path.extension().is_some_and(|suffix| suffix == SUFFIX)
-}
-
-/// Lists the complete files in `folder`, in order.
-pub(crate) fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut files = Vec::new();
-    for entry in fs::read_dir(folder)? {
-        let path = entry?.path();
-        if is_table(&path) {
-            files.push(path);
-        }
-    }
-    files.sort();
-    Ok(files)
-}
-
-/// Parses the number in the name of a run's file.
-pub(crate) fn number(path: &Path) -> Option<u32> {
-    path.file_stem()?.to_str()?.parse().ok()
 }
 
 /// Removes the files created for a run without records, and with `folder` also `dir` itself.

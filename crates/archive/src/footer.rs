@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{Read, Seek, SeekFrom};
 use std::path::Path;
 
-use parquet::file::metadata::ParquetMetaDataReader;
+use parquet::file::metadata::{ParquetMetaData, ParquetMetaDataReader};
 
 /// The magic number at both ends of a Parquet file.
 pub(crate) const PARQUET: [u8; 4] = *b"PAR1";
@@ -25,7 +25,16 @@ pub(crate) fn footer(path: &Path, magic: [u8; 4]) -> Option<Vec<u8>> {
 
 /// Returns the value of `key` in the metadata of a Parquet file.
 pub(crate) fn metadata(table: &Path, key: &str) -> Option<String> {
-    let metadata = ParquetMetaDataReader::decode_metadata(&footer(table, PARQUET)?).ok()?;
+    let metadata = decoded(table)?;
     let mut pairs = metadata.file_metadata().key_value_metadata()?.iter();
     pairs.find(|pair| pair.key == key)?.value.clone()
+}
+
+/// Returns the number of rows in a Parquet file.
+pub(crate) fn rows(table: &Path) -> Option<u64> {
+    decoded(table)?.file_metadata().num_rows().try_into().ok()
+}
+
+fn decoded(table: &Path) -> Option<ParquetMetaData> {
+    ParquetMetaDataReader::decode_metadata(&footer(table, PARQUET)?).ok()
 }

@@ -60,6 +60,7 @@ mod groups;
 mod index;
 #[doc(hidden)]
 pub mod internal;
+mod layout;
 pub mod live;
 pub mod manifest;
 mod operations;

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use crate::error::OpenError;
-use crate::files::{OPERATIONS, RECORDS, final_path, list, number, temporary_path};
+use crate::layout::{OPERATIONS, RECORDS, final_path, list, number, temporary_path};
+use crate::manifest::Manifest;
 use crate::{footer, index, schema};
 
 /// The tables in a run's folders that are in the way of a new run.
@@ -22,7 +23,7 @@ impl Tables {
         // A missing folder is created later, and that step reports any other error.
         let [records, operations] =
             [RECORDS, OPERATIONS].map(|it| list(&dir.join(it)).unwrap_or_default());
-        let count = records.len().max(operations.len());
+        let count = finished_length(dir).unwrap_or(records.len().max(operations.len()));
         let mut tables = Self::default();
         for (folder, paths) in [(RECORDS, records), (OPERATIONS, operations)] {
             for path in paths {
@@ -39,6 +40,17 @@ impl Tables {
         tables.own.sort();
         tables
     }
+}
+
+/// Returns the number of tables that hold the records of a finished run, unless one is unreadable.
+fn finished_length(dir: &Path) -> Option<usize> {
+    let mut left = Manifest::read(dir).ok()??.rest.records?;
+    let tables = (0..).map_while(|number| {
+        left = left.checked_sub(footer::rows(&final_path(dir, RECORDS, number))?)?;
+        Some(())
+    });
+    let length = tables.count();
+    (left == 0).then_some(length)
 }
 
 /// Returns whether a table has a run's header, or is empty, as a power cut may leave it.

@@ -19,8 +19,8 @@ use peerglass_trace::replay::index::{Part, READABLE, VERSION};
 use super::Indexer;
 use crate::Run;
 use crate::chunk::Chunk;
-use crate::files::{OPERATIONS, RECORDS, final_path};
 use crate::footer::{PARQUET, footer, metadata};
+use crate::layout::{OPERATIONS, RECORDS, final_path};
 
 pub(crate) const FOLDER: &str = "index";
 /// The key of the seal in the metadata of a file of operations.
