@@ -135,14 +135,19 @@ def test_a_concurrent_add_wins_and_an_observed_one_is_removed() -> None:
 
 
 def test_a_counter_warns_of_an_update_that_it_takes_for_an_addition() -> None:
-    with pytest.warns(UserWarning, match='"remove" is not an update of this type, which adds'):
+    with pytest.warns(UserWarning, match='"remove" is treated as "add"'):
         report = course.load("crdts").run(asks=[pg.ask(0, ("remove", 4), 0.1)])
     assert "merged value" in str(course.load("crdts").run()) and "merged value" not in str(report)
 
 
 def test_a_set_warns_of_an_update_that_it_takes_for_a_removal() -> None:
-    with pytest.warns(UserWarning, match='"Add" is not an update of this type, which removes'):
+    with pytest.warns(UserWarning, match='"Add" is treated as "remove"'):
         course.load("crdts").run("shopping-cart", asks=[pg.ask(0, ("Add", "tea"), 0.1)])
+
+
+def test_the_name_of_a_class_is_refused_in_place_of_the_class() -> None:
+    with pytest.raises(pg.PeerglassError, match="is the text 'ORSet': pass a class"):
+        course.load("crdts").check(protocol="ORSet")
 
 
 def test_a_replica_without_a_value_is_told_which_method_it_lacks() -> None:

@@ -23,6 +23,7 @@ impl Tables {
         // A missing folder is created later, and that step reports any other error.
         let [records, operations] =
             [RECORDS, OPERATIONS].map(|it| list(&dir.join(it)).unwrap_or_default());
+        // Only its files tell how far a killed or damaged run came.
         let count = finished_length(dir).unwrap_or(records.len().max(operations.len()));
         let mut tables = Self::default();
         for (folder, paths) in [(RECORDS, records), (OPERATIONS, operations)] {
@@ -42,15 +43,15 @@ impl Tables {
     }
 }
 
-/// Returns the number of tables that hold the records of a finished run, unless one is unreadable.
+/// Returns the number of tables that hold the records of a finished run, if their rows add up.
 fn finished_length(dir: &Path) -> Option<usize> {
     let mut left = Manifest::read(dir).ok()??.rest.records?;
-    let tables = (0..).map_while(|number| {
-        left = left.checked_sub(footer::rows(&final_path(dir, RECORDS, number))?)?;
-        Some(())
-    });
-    let length = tables.count();
-    (left == 0).then_some(length)
+    let mut length = 0;
+    while left > 0 {
+        left = left.checked_sub(footer::rows(&final_path(dir, RECORDS, length))?)?;
+        length += 1;
+    }
+    Some(length as usize)
 }
 
 /// Returns whether a table has a run's header, or is empty, as a power cut may leave it.

@@ -42,8 +42,7 @@ def refuse_for_own_protocol(keys: Mapping[str, Any], invariants: Iterable[Any]) 
         )
     if keys.get("protocol") not in (None, "python"):
         raise PeerglassError(
-            f"both a class and protocol={keys['protocol']!r} are given: remove one of them. "
-            "To run another class, pass it without quotes"
+            f"both a class and protocol={keys['protocol']!r} are given: remove one of them"
         )
     for key in ("fifo", "permanent_crashes"):
         if key in keys:

@@ -30,8 +30,11 @@ def build(scenario: Build, changes: Mapping[str, Any]) -> Scenario:
     # The seed is also the run's own. Dotted keys come last, or a table would overwrite them.
     keys = [key for key in changes if key == "seed" or key not in own]
     rest = {key: changes[key] for key in sorted(keys, key=lambda key: "." in key)}
-    if built.protocol is not None and isinstance(rest.get("protocol"), type):
+    variant = None if built.protocol is None else rest.get("protocol")
+    if isinstance(variant, type):
         built = _with_variant(built, rest.pop("protocol"), changes)
+    elif isinstance(variant, str) and variant != "python":
+        raise PeerglassError(f"`protocol` is the text {variant!r}: pass a class, without quotes")
     for key, table in resolve(built).keys.items():
         if key != "classes" and isinstance(table, dict) and isinstance(rest.get(key), dict):
             rest[key] = table | rest[key]
@@ -78,6 +81,7 @@ def _with_variant(scenario: Scenario, variant: type, given: Mapping[str, Any]) -
         for name, value in resolve(scenario).keys.get("parameters", {}).items()
         if name not in given and hasattr(variant, name) and getattr(original, name, ...) == value
     }
+    # A subclass is still that protocol, but an unrelated class must not be reported as it.
     if scenario.title == main.__name__ and not issubclass(variant, original):
         attributes["title"] = variant.__name__
     if original is main:

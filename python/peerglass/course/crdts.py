@@ -75,8 +75,9 @@ def _missing(replica: Replica, method: str) -> NotImplementedError:
     return NotImplementedError(f"{type(replica).__name__} lacks the method `{method}`: define it")
 
 
-def _warn_of(operation: str, effect: str) -> None:
-    warnings.warn(f'"{operation}" is not an update of this type, which {effect}', stacklevel=2)
+def _warn_of(operation: str, meaning: str, advice: str) -> None:
+    text = f'the unknown update "{operation}" is treated as "{meaning}": {advice}'
+    warnings.warn(text, stacklevel=2)
 
 
 class PNCounter(Replica):
@@ -90,8 +91,9 @@ class PNCounter(Replica):
         return sum(p) - sum(n)
 
     def update(self, operation: str, argument: int, me: int) -> Counts:
-        if operation != "add":
-            _warn_of(operation, 'adds its amount: write ("add", n), or ("add", -n) to subtract')
+        # A subclass may have updates of its own, and pass them on.
+        if operation != "add" and type(self).update is PNCounter.update:
+            _warn_of(operation, "add", 'write ("add", n), or ("add", -n) to subtract')
         p, n = map(list, self.payload)
         (p if argument > 0 else n)[me] += abs(argument)
         return tuple(p), tuple(n)
@@ -128,8 +130,8 @@ class ORSet(Replica):
         added, removed = self.payload
         if operation == "add":
             return added | {(argument, me, self.count)}, removed
-        if operation != "remove":
-            _warn_of(operation, 'removes its element: write ("add", e) or ("remove", e)')
+        if operation != "remove" and type(self).update is ORSet.update:
+            _warn_of(operation, "remove", 'write ("add", e) or ("remove", e)')
         return added, removed | {pair for pair in added if pair[0] == argument}
 
     def merge(self, x: tuple[Tagged, Tagged], y: tuple[Tagged, Tagged]) -> tuple[Tagged, Tagged]:

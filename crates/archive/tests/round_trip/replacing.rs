@@ -5,7 +5,7 @@ use std::fs;
 use peerglass_archive::{OpenError, Recording, Run};
 use peerglass_trace::{Capture, RunHeader};
 
-use super::{record, recorded};
+use super::{record, recorded, recorded_in_two_files};
 
 #[test]
 fn a_run_replaces_a_run_and_nothing_else() {
@@ -51,6 +51,7 @@ fn a_new_run_does_not_replace_foreign_tables_among_the_records() {
         ("records/20240115.parquet", &copy),
         ("records/000001.parquet", &copy),
         ("operations/000001.parquet", &copy),
+        // Last, because it takes the place of the run's own table.
         ("operations/000000.parquet", &without_header),
     ] {
         let foreign = dir.path().join(name);
@@ -85,6 +86,24 @@ fn a_new_run_replaces_an_interrupted_one_and_leaves_other_files() {
     assert_eq!(Run::open(dir.path()).unwrap().len(), 3);
     assert!(!interrupted.iter().any(|it| dir.path().join(it).exists()));
     assert!(foreign.iter().all(|it| dir.path().join(it).exists()));
+}
+
+#[test]
+fn a_new_run_replaces_one_of_any_length_whether_it_has_finished_or_not() {
+    for (split, total) in [(0, 0), (5, 5), (5, 10)] {
+        for has_finished in [true, false] {
+            let dir = tempfile::tempdir().unwrap();
+            recorded_in_two_files(dir.path(), split, total);
+            if !has_finished {
+                let manifest = dir.path().join("run.json");
+                let text = fs::read_to_string(&manifest).unwrap();
+                let running = text.replace("finished", "running");
+                fs::write(manifest, running.replace("\"records\"", "\"other\"")).unwrap();
+            }
+            recorded(dir.path(), (0..3).map(record));
+            assert_eq!(Run::open(dir.path()).unwrap().len(), 3);
+        }
+    }
 }
 
 #[test]

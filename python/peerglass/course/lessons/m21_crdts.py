@@ -105,18 +105,14 @@ def restarted(scenario: Callable[..., pg.Scenario], *updates: tuple[int, Any]) -
     )
 
 
-def updates_in(history: list[pg.Call]) -> list[pg.Call]:
-    return [call for call in history if call.call not in ("read", "sync")]
-
-
 def total(run: pg.Run) -> int:
-    return sum(call.call[1] for call in updates_in(run.history))
+    return sum(call.call[1] for call in run.history if call.call[0] == "add")
 
 
 def counts_all(world: pg.World) -> None:
     """A counter is the sum of the updates that its replica has seen."""
     amounts: defaultdict[int, list[int]] = defaultdict(list)
-    for call in updates_in(world.history):
+    for call in [it for it in world.history if it.call[0] == "add"]:
         amounts[int(call.peer)].append(call.call[1])
     for peer in [peer for peer in world.peers if peer.up]:
         seen = sum(amounts[origin][count - 1] for origin, count in peer.state.updates)
@@ -178,7 +174,7 @@ def semilattice(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
 
 def counted(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     yield from semilattice(scenario, run)
-    only_adds = all(it.call[0] == "add" for it in updates_in(run.history))
+    only_adds = all(isinstance(it.call, str) or it.call[0] == "add" for it in run.history)
     if only_adds and isinstance(value := run.states[0].value(), int):
         yield derived("the merged value", value, total(run), "the sum of all updates")
 
