@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tomllib
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any
 
@@ -27,6 +27,7 @@ ROOT = Path(__file__).resolve().parents[2]
 OUTDATED: dict[str, dict[str, str]] = tomllib.loads(
     Path(__file__).with_name("last_release.toml").read_text(encoding="utf-8")
 )
+OUTDATED_SOLUTIONS = OUTDATED.pop("notebooks")
 RESOLVED = "pg._scenario.resolved"
 MOVED = {
     "peerglass._rows": "peerglass._records.rows",
@@ -80,6 +81,13 @@ def sources(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
+def failures(report: Path) -> set[str]:
+    """Returns the tests that have failed in a run of pytest, which must have come to its end."""
+    run, codes = json.loads(report.read_text()), pytest.ExitCode
+    assert run["exitcode"] in (codes.OK, codes.TESTS_FAILED, codes.NO_TESTS_COLLECTED)
+    return {it["nodeid"] for it in run["tests"] if it["outcome"] in ("failed", "error")}
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("file", sized(["test_guesses.py"], released_files()))
 def test_its_tests_pass_unless_they_are_listed(file: str, sources: Path, tmp_path: Path) -> None:
@@ -89,21 +97,20 @@ def test_its_tests_pass_unless_they_are_listed(file: str, sources: Path, tmp_pat
     variables = {name: value for name, value in os.environ.items() if name != "PEERGLASS_LONG"}
     variables["CARGO_TARGET_DIR"] = str(TARGET)
     command = [*PYTEST, *options, f"--basetemp={tmp_path / 't'}", f"python/tests/{file}"]
-    code = subprocess.run(command, cwd=sources, env=variables).returncode
-    codes = pytest.ExitCode
-    assert code in (codes.OK, codes.TESTS_FAILED, codes.NO_TESTS_COLLECTED)
-    tests = json.loads(report.read_text())["tests"]
-    failed = {
-        it["nodeid"].split("::", 1)[1] for it in tests if it["outcome"] in ("failed", "error")
-    }
-    assert failed == set(OUTDATED.get(file, ()))
+    subprocess.run(command, cwd=sources, env=variables)
+    assert {it.split("::", 1)[1] for it in failures(report)} == set(OUTDATED.get(file, ()))
 
 
 @pytest.mark.long
-def test_its_notebooks_run(sources: Path) -> None:
+def test_its_notebooks_run(sources: Path, tmp_path: Path) -> None:
+    report = tmp_path / "report.json"
     # The solutions run the notebooks of the course.
     chosen = sized(["solutions/test_week01.py"], ["--nbmake", "--ignore=course", "."])
-    run_offline([*PYTEST, *chosen], sources / "notebooks")
+    command = [*PYTEST, "--json-report", f"--json-report-file={report}", *chosen]
+    with suppress(subprocess.CalledProcessError):
+        run_offline(command, sources / "notebooks")
+    failed = {it.rsplit("solutions/", 1)[-1] for it in failures(report)}
+    assert failed == sized(set(), set(OUTDATED_SOLUTIONS))
 
 
 def build_extension(sources: Path) -> Path:
