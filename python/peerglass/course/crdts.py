@@ -59,20 +59,16 @@ class Replica(pg.Protocol):
             cx.step("merge", says=says, why=f"despite new updates, its value stays {before}")
 
     def initial(self, replicas: int) -> Any:
-        raise _missing(self, "initial")
+        raise NotImplementedError(f"{type(self).__name__} lacks the method `initial`: define it")
 
     def value(self) -> Any:
-        raise _missing(self, "value")
+        raise NotImplementedError(f"{type(self).__name__} lacks the method `value`: define it")
 
     def update(self, operation: str, argument: Any, me: int) -> Any:
-        raise _missing(self, "update")
+        raise NotImplementedError(f"{type(self).__name__} lacks the method `update`: define it")
 
     def merge(self, x: Any, y: Any) -> Any:
-        raise _missing(self, "merge")
-
-
-def _missing(replica: Replica, method: str) -> NotImplementedError:
-    return NotImplementedError(f"{type(replica).__name__} lacks the method `{method}`: define it")
+        raise NotImplementedError(f"{type(self).__name__} lacks the method `merge`: define it")
 
 
 def _warn_of(operation: str, meaning: str, advice: str) -> None:
