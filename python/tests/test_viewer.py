@@ -258,10 +258,12 @@ def test_an_older_document_still_names_an_interceptors_action(page: Page) -> Non
 
 def test_a_byzantine_leaders_altered_messages_are_marked(page: Page) -> None:
     replay = pg.Scenario.from_file(ROOT / "labs/byzantine-leader.toml").simulate().replay()
-    lie = next(row for row in rows(replay, "notes") if "lies" in row["text"])
-    page.open(replay, f"#t={lie['start']}")
+    lies = sorted({row["start"] for row in rows(replay, "notes") if "lies" in row["text"]})
+    # Heartbeats leave with the first forged command, and the panel has no room for all of them.
+    page.open(replay, f"#t={lies[1]}")
     assert "p0 Byzantine" in page.text(".state table")
-    assert re.findall(r"p0 → (p\d) \w+ \(altered\)", page.text(".flights")) == ["p1", "p3"]
+    altered = re.findall(r"p0 → (p\d) \w+ \(altered\)", page.text(".flights"))
+    assert sorted(altered) == ["p1", "p3"]
 
 
 def test_a_counterexample_opens_on_the_violation_and_counts_events(page: Page) -> None:
