@@ -23,7 +23,7 @@ fn a_run_replaces_a_run_and_nothing_else() {
     fs::create_dir(other.path().join("records")).unwrap();
     fs::write(
         other.path().join("records/vinyl.parquet"),
-        "somebody else's",
+        "a foreign table",
     )
     .unwrap();
     let refused = Recording::create(other.path(), RunHeader::sim("x", 1), Capture::Full);
@@ -32,7 +32,7 @@ fn a_run_replaces_a_run_and_nothing_else() {
     assert!(why.contains("choose an empty directory"), "{why}");
     assert_eq!(
         fs::read_to_string(other.path().join("records/vinyl.parquet")).unwrap(),
-        "somebody else's"
+        "a foreign table"
     );
 }
 
