@@ -11,7 +11,7 @@ chat() {
   running="$running $!" chats="$chats $!"
 }
 # arrives FROM TO TEXT
-arrives() { echo "DM $2 $3" 1<>"$1.in"; comes "$3" "$2.log"; }
+arrives() { echo "DM $2 $3" >"$1.in"; comes "$3" "$2.log"; }
 # providers: the peer ids under anna's latest two keys, except the Kubo node that computes those.
 providers() {
   for ago in 0 1; do
@@ -22,7 +22,8 @@ providers() {
 
 for n in 1 2 3 4; do home "home$n" "$n" $nat; done
 dht 8
-mkfifo anna.in ben.in; chats=
+# A FIFO that no process holds open discards its data, and a chat may start after its first line.
+mkfifo anna.in ben.in; exec 3<>anna.in 4<>ben.in; chats=
 
 at home1 chat --anonymous --carriers anywhere </dev/null >refused.log 2>&1 && wrong "it is not refused"
 comes "only private transports" refused.log
