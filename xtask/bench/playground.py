@@ -3,6 +3,7 @@
 Run `cargo xtask site` first, and this with a Python that has an optimised build of the package.
 """
 
+import argparse
 import json
 import statistics
 import sys
@@ -16,8 +17,6 @@ from tab import tab_on
 from tools import run
 from website import SITE
 
-ROUNDS = 3
-
 
 def first_result(page: str) -> tuple[int, float]:
     """Returns the compressed bytes and the seconds of a visit with an empty cache."""
@@ -30,8 +29,11 @@ def first_result(page: str) -> tuple[int, float]:
 
 
 def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--visits", type=int, default=3, help="of each page")
+    options = parser.parse_args()
     for page in ("mutex", "raft", "dht", "assignment-mutex"):
-        visits = [first_result(page) for _ in range(ROUNDS)]
+        visits = [first_result(page) for _ in range(options.visits)]
         size, seconds = map(statistics.median, zip(*visits, strict=True))
         print(f"{page:28} {size / 1e6:5.1f} MB compressed, first result after {seconds:.1f} s")
     script = Path(__file__).resolve().with_name("playground_speed.py")
