@@ -88,6 +88,7 @@ impl Update {
             self.record.save()?;
         }
         self.operation.check_room(self.record.intents.keys())?;
+        self.operation.close_superseded()?;
         let (obstacles, others) = gone
             .difference(&moved)
             .partition(|it| self.is_in_the_way(it));
@@ -144,6 +145,7 @@ impl Update {
             // An unfinished first download is superseded. If this fails, it stays listed.
             if part_path(out).exists() && store.has_other_download(&root, out)? {
                 let _ = Download::begin(store, root, out, true, 0).map(Download::abandon);
+                self.operation.close_superseded()?;
             }
             let _ = store.give_up(|begun| begun.path == *out);
         }

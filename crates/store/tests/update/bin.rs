@@ -281,6 +281,33 @@ fn work_in_an_unfinished_download_goes_to_the_bin_and_the_senders_files_do_not()
 }
 
 #[test]
+fn an_undo_puts_nothing_of_a_superseded_download_into_the_copy() {
+    for (is_abandoned, is_updated_again) in [(false, true), (false, false), (true, false)] {
+        let term = Term::with(&["anchor"]);
+        let mut before = snapshot(&term.out);
+        write(&term.sender(), "report", "report");
+        let root = term.publish();
+        let begin = || Download::begin(&term.world.store, root, &term.out, true, 0).unwrap();
+        begin().fill(&term.world.source).unwrap();
+        // A full disk leaves half a block, which cannot be told from an edit.
+        write(&term.world.part(), "report", "rep\0\0\0");
+        if is_abandoned {
+            begin().abandon().unwrap();
+        }
+        write(&term.sender(), "second", "second");
+        term.update(term.publish());
+        if is_updated_again {
+            before = snapshot(&term.out);
+            write(&term.sender(), "third", "third");
+            term.update(term.publish());
+        }
+        term.undo().unwrap();
+        assert_eq!(snapshot(&term.out), before);
+        assert!(term.binned().iter().any(|it| it == "rep\0\0\0"));
+    }
+}
+
+#[test]
 fn a_bin_is_neither_shared_nor_delivered() {
     let term = Term::with(&["a", ".a.peerglass-bin/1/old/a"]);
     assert_eq!(term.out.read_dir().unwrap().count(), 1);
