@@ -77,11 +77,18 @@ impl BinWatch {
 impl Drop for BinWatch {
     fn drop(&mut self) {
         let copy = self.bin.copy();
+        let shown = |path: &PathBuf| path.parent().map_or(copy, |_| path).display().to_string();
+        let names = |paths: &[PathBuf]| name_some(paths.iter().map(shown), paths.len());
         if let Some(displaced) = self.bin.displaced_since(self.mark) {
-            let shown = |path: &PathBuf| path.parent().map_or(copy, |_| path).display().to_string();
-            let names = name_some(displaced.paths.iter().map(shown), displaced.paths.len());
-            let notice = notice(&names, &displaced.directory, copy);
+            let notice = notice(&names(&displaced.paths), &displaced.directory, copy);
             self.reporter.info(notice);
+        }
+        if let Some(saved) = self.bin.superseded_since(self.mark) {
+            self.reporter.info(format!(
+                "the bin {} has {} from an unfinished download: copy out what you have edited",
+                saved.directory.display(),
+                names(&saved.paths),
+            ));
         }
         expire(&self.bin, SystemTime::now());
     }

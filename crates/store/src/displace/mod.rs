@@ -106,13 +106,28 @@ impl Bin {
     /// Returns what the last operation has displaced after `mark`, unless that was an undo.
     #[must_use]
     pub fn displaced_since(&self, mark: Mark) -> Option<Displaced> {
-        let (number, journal) = self.last().filter(|(_, it)| it.can_be_undone())?;
-        let known = if number == mark.0 { mark.1 } else { 0 };
-        let binned = journal.steps.iter().skip(known).filter_map(Step::binned);
-        let binned = binned.filter(|(_, slot)| journal.find(slot).is_some());
-        let paths = Vec::from_iter(binned.map(|(path, _)| path.to_owned()));
-        let directory = journal.directory;
-        (!paths.is_empty()).then_some(Displaced { directory, paths })
+        let last = self.since(mark).find(|(it, _)| !it.is_superseded());
+        last.filter(|(it, _)| it.can_be_undone())
+            .and_then(displaced)
+    }
+
+    /// Returns what an update after `mark` has saved from the unfinished download that it
+    /// supersedes. No undo brings that back.
+    #[must_use]
+    pub fn superseded_since(&self, mark: Mark) -> Option<Displaced> {
+        let last = self.since(mark).next();
+        last.filter(|(it, _)| it.is_superseded())
+            .and_then(displaced)
+    }
+
+    /// Returns the operations from `mark` on, newest first, each with its number of earlier steps.
+    fn since(&self, mark: Mark) -> impl Iterator<Item = (Journal, usize)> {
+        let operations = self.operations().into_iter();
+        operations.map_while(move |(number, directory)| {
+            let known = if number == mark.0 { mark.1 } else { 0 };
+            let journal = (number >= mark.0).then(|| Journal::read(directory))?;
+            Some((journal.ok()?, known))
+        })
     }
 
     /// Returns the numbers and directories of the operations, newest first.
@@ -171,6 +186,15 @@ impl Bin {
         }
         Err(failure)
     }
+}
+
+/// Returns the files that the steps of `journal` after the `known` ones have left in the bin.
+fn displaced((journal, known): (Journal, usize)) -> Option<Displaced> {
+    let binned = journal.steps.iter().skip(known).filter_map(Step::binned);
+    let binned = binned.filter(|(_, slot)| journal.find(slot).is_some());
+    let paths = Vec::from_iter(binned.map(|(path, _)| path.to_owned()));
+    let directory = journal.directory;
+    (!paths.is_empty()).then_some(Displaced { directory, paths })
 }
 
 /// Removes the directories at and below `path` that hold no file.

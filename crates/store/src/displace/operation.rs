@@ -78,9 +78,8 @@ impl Operation {
     /// Closes an operation that has only saved files from an unfinished download, which an update
     /// supersedes. They stay in the bin: an undo would put half-written files over delivered ones.
     pub(crate) fn close_superseded(&self) -> Result<(), StorageError> {
-        let is_saved = |step: &Step| matches!(step, Step::Put { new: None, .. });
         match self.interrupted() {
-            Some(mut journal) if journal.steps.iter().all(is_saved) => {
+            Some(mut journal) if journal.steps.iter().all(Step::is_removal) => {
                 (journal.close_with(&Step::Final)).doing("write", &journal.directory)
             }
             _ => Ok(()),

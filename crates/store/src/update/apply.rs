@@ -145,9 +145,10 @@ impl Update {
             // An unfinished first download is superseded. If this fails, it stays listed.
             if part_path(out).exists() && store.has_other_download(&root, out)? {
                 let _ = Download::begin(store, root, out, true, 0).map(Download::abandon);
-                self.operation.close_superseded()?;
             }
             let _ = store.give_up(|begun| begun.path == *out);
+            // The next update tries this again.
+            let _ = self.operation.close_superseded();
         }
         Ok(())
     }

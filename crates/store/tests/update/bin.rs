@@ -282,27 +282,38 @@ fn work_in_an_unfinished_download_goes_to_the_bin_and_the_senders_files_do_not()
 
 #[test]
 fn an_undo_puts_nothing_of_a_superseded_download_into_the_copy() {
-    for (is_abandoned, is_updated_again) in [(false, true), (false, false), (true, false)] {
+    for case in ["same version", "later version", "two updates", "abandoned"] {
         let term = Term::with(&["anchor"]);
         let mut before = snapshot(&term.out);
+        write(&term.sender(), "anchor", "replaced");
         write(&term.sender(), "report", "report");
         let root = term.publish();
         let begin = || Download::begin(&term.world.store, root, &term.out, true, 0).unwrap();
         begin().fill(&term.world.source).unwrap();
         // A full disk leaves half a block, which cannot be told from an edit.
         write(&term.world.part(), "report", "rep\0\0\0");
-        if is_abandoned {
+        if case == "abandoned" {
             begin().abandon().unwrap();
         }
-        write(&term.sender(), "second", "second");
+        if case != "same version" {
+            write(&term.sender(), "second", "second");
+        }
+        let bin = Bin::of(&term.out);
+        let mark = bin.mark();
         term.update(term.publish());
-        if is_updated_again {
+        let saved = bin.superseded_since(mark).map(|it| it.paths);
+        assert_eq!(saved, (case != "abandoned").then(|| vec!["report".into()]));
+        assert_eq!(
+            bin.displaced_since(mark).unwrap().paths,
+            [Path::new("anchor")]
+        );
+        if case == "two updates" {
             before = snapshot(&term.out);
             write(&term.sender(), "third", "third");
             term.update(term.publish());
         }
         term.undo().unwrap();
-        assert_eq!(snapshot(&term.out), before);
+        assert_eq!(snapshot(&term.out), before, "{case}");
         assert!(term.binned().iter().any(|it| it == "rep\0\0\0"));
     }
 }
