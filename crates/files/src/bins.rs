@@ -86,7 +86,7 @@ impl Drop for BinWatch {
         if let Some(saved) = self.bin.superseded_since(self.mark) {
             self.reporter.info(format!(
                 "the bin {} has {} from an unfinished download: copy out what you have edited",
-                saved.directory.display(),
+                name(&saved.directory),
                 names(&saved.paths),
             ));
         }

@@ -86,6 +86,11 @@ impl Operation {
         }
     }
 
+    /// Returns whether a step has been taken, and the operation is not finished.
+    pub(crate) fn is_open(&self) -> bool {
+        self.journal.is_some()
+    }
+
     /// Fails unless the bin has room for steps at these `subpaths`. The files themselves need none.
     pub(crate) fn check_room<'a>(
         &self,

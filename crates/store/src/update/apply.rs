@@ -141,7 +141,8 @@ impl Update {
         let root = self.tree.root;
         let out = &self.out;
         self.staging.clear(store, &root)?;
-        if self.tree.filter.is_none() {
+        // An open operation would take in the files that are saved from the `.part`.
+        if self.tree.filter.is_none() && !self.operation.is_open() {
             // An unfinished first download is superseded. If this fails, it stays listed.
             if part_path(out).exists() && store.has_other_download(&root, out)? {
                 let _ = Download::begin(store, root, out, true, 0).map(Download::abandon);

@@ -319,6 +319,25 @@ fn an_undo_puts_nothing_of_a_superseded_download_into_the_copy() {
 }
 
 #[test]
+fn an_unfinished_update_supersedes_no_download() {
+    let term = Term::with(&["anchor"]);
+    let before = snapshot(&term.out);
+    write(&term.sender(), "report", "report");
+    let root = term.publish();
+    let download = Download::begin(&term.world.store, root, &term.out, true, 0);
+    download.unwrap().fill(&term.world.source).unwrap();
+    write(&term.world.part(), "report", "rep\0\0\0");
+    let (mut update, _) = term.plan(root).unwrap();
+    term.stage(&update);
+    let proceed = &mut || ControlFlow::Continue(());
+    update.apply(&[], false, proceed).unwrap();
+    update.discard_download().unwrap();
+    term.undo().unwrap();
+    assert_eq!(snapshot(&term.out), before);
+    assert_eq!(text(&term.world.part(), "report"), "rep\0\0\0");
+}
+
+#[test]
 fn a_bin_is_neither_shared_nor_delivered() {
     let term = Term::with(&["a", ".a.peerglass-bin/1/old/a"]);
     assert_eq!(term.out.read_dir().unwrap().count(), 1);
