@@ -332,6 +332,7 @@ fn an_unfinished_update_supersedes_no_download() {
     let proceed = &mut || ControlFlow::Continue(());
     update.apply(&[], false, proceed).unwrap();
     update.discard_download().unwrap();
+    drop(update);
     term.undo().unwrap();
     assert_eq!(snapshot(&term.out), before);
     assert_eq!(text(&term.world.part(), "report"), "rep\0\0\0");
