@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use peerglass_store::DiskStore;
 use peerglass_store::disk::{Root, RootKind};
-use peerglass_store::update::{self, Bin, Mark, Records, expire};
+use peerglass_store::update::{self, Bin, Displaced, Mark, Records, expire};
 use serde::{Deserialize, Serialize};
 
 use crate::change::Change;
@@ -69,7 +69,8 @@ impl BinWatch {
 
     /// Returns the directory with the files that were displaced, if there are any.
     pub(crate) fn directory(&self) -> Option<String> {
-        let displaced = self.bin.displaced_since(self.mark)?;
+        let rescued = || self.bin.rescued_since(self.mark).next();
+        let displaced = self.bin.displaced_since(self.mark).or_else(rescued)?;
         Some(displaced.directory.display().to_string())
     }
 }
@@ -78,20 +79,30 @@ impl Drop for BinWatch {
     fn drop(&mut self) {
         let copy = self.bin.copy();
         let shown = |path: &PathBuf| path.parent().map_or(copy, |_| path).display().to_string();
-        let names = |paths: &[PathBuf]| name_some(paths.iter().map(shown), paths.len());
-        if let Some(displaced) = self.bin.displaced_since(self.mark) {
-            let notice = notice(&names(&displaced.paths), &displaced.directory, copy);
-            self.reporter.info(notice);
+        if let Some(Displaced { directory, paths }) = self.bin.displaced_since(self.mark) {
+            let names = name_some(paths.iter().map(shown), paths.len());
+            self.reporter.info(notice(&names, &directory, copy));
         }
-        if let Some(saved) = self.bin.superseded_since(self.mark) {
-            self.reporter.info(format!(
-                "the bin {} has {} from an unfinished download: copy out what you have edited",
-                name(&saved.directory),
-                names(&saved.paths),
-            ));
+        for rescued in self.bin.rescued_since(self.mark) {
+            self.reporter.info(rescue_notice(&rescued));
         }
         expire(&self.bin, SystemTime::now());
     }
+}
+
+/// Says what was last saved from an unfinished download of `copy`, if it is still in the bin.
+pub fn last_rescue_notice(copy: &Path) -> Option<String> {
+    let mut rescued = Bin::of(copy).rescued_since(Mark::default());
+    rescued.next().as_ref().map(rescue_notice)
+}
+
+fn rescue_notice(rescued: &Displaced) -> String {
+    let names = rescued.paths.iter().map(|it| it.display().to_string());
+    format!(
+        "the bin {} has {} from an unfinished download: copy out what you have edited",
+        name(&rescued.directory),
+        name_some(names, rescued.paths.len()),
+    )
 }
 
 /// Says that `what` has gone from `copy` to `directory`.

@@ -12,7 +12,7 @@ use peerglass_store::{DiskStore, DownloadError, ImportOptions, Imported, ParityE
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::bins::{Binned, notice, undo};
+use crate::bins::{Binned, last_rescue_notice, notice, undo};
 use crate::clock::unix_seconds;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
@@ -88,6 +88,9 @@ pub(crate) fn retrieve(
     if let Some(bin) = &retrieved.bin {
         dir.reporter
             .info(notice("the files", bin.as_ref(), retrieved.path.as_ref()));
+    }
+    if let Some(notice) = last_rescue_notice(retrieved.path.as_ref()) {
+        dir.reporter.info(notice);
     }
     Ok(retrieved)
 }

@@ -94,18 +94,6 @@ impl Journal {
         !self.steps.contains(&Step::Final)
     }
 
-    /// Returns whether the operation has changed a copy, and not only an unfinished download.
-    pub(crate) fn is_of_copy(&self) -> bool {
-        self.steps
-            .iter()
-            .any(|it| matches!(it, Step::End | Step::Base(_)))
-    }
-
-    /// Returns whether the operation has only saved files from an unfinished download, and is closed.
-    pub(super) fn is_superseded(&self) -> bool {
-        matches!(&self.steps[..], [saved @ .., Step::Final] if saved.iter().all(Step::is_removal))
-    }
-
     /// Returns the path of `slot`, if a file is still there.
     pub(crate) fn find(&self, slot: &Path) -> Option<PathBuf> {
         let path = self.directory.join(slot);
@@ -145,11 +133,6 @@ impl Step {
             Step::Put { path, slot, .. } => Some((path, slot.as_ref()?)),
             _ => None,
         }
-    }
-
-    /// Returns whether the step has moved a file to the bin, and put none in its place.
-    pub(super) fn is_removal(&self) -> bool {
-        matches!(self, Step::Put { new: None, .. })
     }
 
     fn encode(&self) -> Vec<u8> {

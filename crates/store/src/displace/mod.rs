@@ -9,12 +9,14 @@
 //!     1/                one directory for each operation, such as an update
 //!       journal         its steps, which `undo` takes back
 //!       old/notes.txt   what it displaced, at its path in the copy
+//!     part-1/           what one download has saved from `NAME.part`
 //! ```
 //!
 //! `cargo xtask check removals` keeps other code from removing files.
 
 mod journal;
 mod operation;
+mod rescue;
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -22,12 +24,17 @@ use std::path::{Path, PathBuf};
 
 pub(crate) use journal::{JOURNAL, Journal, Step};
 pub(crate) use operation::{Operation, displace};
+use rescue::RESCUE;
+pub(crate) use rescue::Rescue;
 
 use crate::error::IoContext;
 use crate::own::BIN;
 use crate::paths::{exists, hidden_beside, is_directory, is_mount_point, leaves};
 use crate::platform::is_planted;
 use crate::{StorageError, private};
+
+/// The start of the name of an operation's directory, which is only a number.
+const OPERATION: &str = "";
 
 /// The bin of one copy. It need not exist.
 #[derive(Clone, Debug)]
@@ -37,16 +44,21 @@ pub struct Bin {
     given: PathBuf,
 }
 
-/// A position in the history of a bin: an operation, and a number of its steps.
+/// A position in the history of a bin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Mark(u64, usize);
+pub struct Mark {
+    operation: u64,
+    /// The number of steps that the operation had taken.
+    steps: usize,
+    rescue: u64,
+}
 
-/// The files that one operation has moved to a bin.
+/// The files that one operation or rescue has moved to a bin.
 #[derive(Debug)]
 pub struct Displaced {
-    /// The directory of the operation.
+    /// Its directory.
     pub directory: PathBuf,
-    /// The paths that the files had, relative to the copy.
+    /// The paths that the files had, relative to the copy or its `.part`.
     pub paths: Vec<PathBuf>,
 }
 
@@ -80,10 +92,12 @@ impl Bin {
     #[must_use]
     pub fn size(&self) -> (u64, u64) {
         let (mut files, mut bytes) = (0, 0);
-        for (_, operation) in self.operations() {
-            for (path, found) in leaves(&operation).unwrap_or_default() {
-                if path != operation.join(JOURNAL) {
-                    (files, bytes) = (files + 1, bytes + found.len());
+        for kind in [OPERATION, RESCUE] {
+            for (_, directory) in self.numbered(kind) {
+                for (path, found) in leaves(&directory).unwrap_or_default() {
+                    if kind == RESCUE || path != directory.join(JOURNAL) {
+                        (files, bytes) = (files + 1, bytes + found.len());
+                    }
                 }
             }
         }
@@ -99,42 +113,50 @@ impl Bin {
     /// Returns the end of the history so far.
     #[must_use]
     pub fn mark(&self) -> Mark {
-        let last = self.last();
-        last.map_or_else(Mark::default, |(number, it)| Mark(number, it.steps.len()))
+        let last = self.last().map(|(number, it)| (number, it.steps.len()));
+        let (operation, steps) = last.unwrap_or_default();
+        let rescue = self.numbered(RESCUE).first().map_or(0, |(last, _)| *last);
+        Mark {
+            operation,
+            steps,
+            rescue,
+        }
     }
 
     /// Returns what the last operation has displaced after `mark`, unless that was an undo.
     #[must_use]
     pub fn displaced_since(&self, mark: Mark) -> Option<Displaced> {
-        let last = self.since(mark).find(|(it, _)| !it.is_superseded());
-        last.filter(|(it, _)| it.can_be_undone())
-            .and_then(displaced)
+        let (journal, known) = self.last_since(mark)?;
+        let binned = journal.steps.iter().skip(known).filter_map(Step::binned);
+        let binned = binned.filter(|(_, slot)| journal.find(slot).is_some());
+        let paths = Vec::from_iter(binned.map(|(path, _)| path.to_owned()));
+        let directory = journal.directory;
+        (!paths.is_empty()).then_some(Displaced { directory, paths })
     }
 
-    /// Returns what an update after `mark` has saved from the unfinished download that it
-    /// supersedes. No undo brings that back.
-    #[must_use]
-    pub fn superseded_since(&self, mark: Mark) -> Option<Displaced> {
-        let last = self.since(mark).next();
-        last.filter(|(it, _)| it.is_superseded())
-            .and_then(displaced)
-    }
-
-    /// Returns the operations from `mark` on, newest first, each with its number of earlier steps.
-    fn since(&self, mark: Mark) -> impl Iterator<Item = (Journal, usize)> {
-        let operations = self.operations().into_iter();
-        operations.map_while(move |(number, directory)| {
-            let known = if number == mark.0 { mark.1 } else { 0 };
-            let journal = (number >= mark.0).then(|| Journal::read(directory))?;
-            Some((journal.ok()?, known))
-        })
+    /// Returns the last operation and the number of its steps before `mark`, if it has later ones
+    /// and can be undone.
+    pub(crate) fn last_since(&self, mark: Mark) -> Option<(Journal, usize)> {
+        let (number, journal) = self.last()?;
+        let is_later = (number, journal.steps.len()) > (mark.operation, mark.steps);
+        let known = match number == mark.operation {
+            true => mark.steps,
+            false => 0,
+        };
+        (is_later && journal.can_be_undone()).then_some((journal, known))
     }
 
     /// Returns the numbers and directories of the operations, newest first.
     pub(crate) fn operations(&self) -> Vec<(u64, PathBuf)> {
+        self.numbered(OPERATION)
+    }
+
+    /// Returns the directories whose name is `prefix` and a number, newest first.
+    fn numbered(&self, prefix: &str) -> Vec<(u64, PathBuf)> {
         let entries = self.directory().and_then(|it| fs::read_dir(it).ok());
         let numbered = entries.into_iter().flatten().flatten().filter_map(|entry| {
-            let number = entry.file_name().to_str()?.parse().ok()?;
+            let name = entry.file_name();
+            let number = name.to_str()?.strip_prefix(prefix)?.parse().ok()?;
             is_directory(&entry.path()).then(|| (number, entry.path()))
         });
         let mut all = Vec::from_iter(numbered);
@@ -142,7 +164,7 @@ impl Bin {
         all
     }
 
-    pub(crate) fn last(&self) -> Option<(u64, Journal)> {
+    fn last(&self) -> Option<(u64, Journal)> {
         let (number, directory) = self.operations().into_iter().next()?;
         Some((number, Journal::read(directory).ok()?))
     }
@@ -155,13 +177,13 @@ impl Bin {
         beside.into_iter().chain(inside)
     }
 
-    /// Creates the directory of a new operation.
-    fn add_operation(&self) -> io::Result<PathBuf> {
+    /// Creates a directory whose name is `prefix` and the next number.
+    fn add_directory(&self, prefix: &str) -> io::Result<PathBuf> {
         let bin = self.directory().map_or_else(|| self.create(), Ok)?;
-        let mut number = self.operations().first().map_or(0, |(last, _)| *last);
+        let mut number = self.numbered(prefix).first().map_or(0, |(last, _)| *last);
         loop {
             number = number.wrapping_add(1);
-            let directory = bin.join(number.to_string());
+            let directory = bin.join(format!("{prefix}{number}"));
             match fs::create_dir(&directory) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
                 created => return created.and(private::narrow(&directory)).and(Ok(directory)),
@@ -186,15 +208,6 @@ impl Bin {
         }
         Err(failure)
     }
-}
-
-/// Returns the files that the steps of `journal` after the `known` ones have left in the bin.
-fn displaced((journal, known): (Journal, usize)) -> Option<Displaced> {
-    let binned = journal.steps.iter().skip(known).filter_map(Step::binned);
-    let binned = binned.filter(|(_, slot)| journal.find(slot).is_some());
-    let paths = Vec::from_iter(binned.map(|(path, _)| path.to_owned()));
-    let directory = journal.directory;
-    (!paths.is_empty()).then_some(Displaced { directory, paths })
 }
 
 /// Removes the directories at and below `path` that hold no file.

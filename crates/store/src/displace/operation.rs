@@ -5,7 +5,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use super::{Bin, JOURNAL, Journal, Step, remove_empty};
+use super::{Bin, JOURNAL, Journal, OPERATION, Step, remove_empty};
 use crate::error::IoContext;
 use crate::paths::{exists, is_directory, make_parents, under};
 use crate::platform::{free_space, rename, rename_new};
@@ -67,28 +67,12 @@ impl Operation {
             .into_iter()
             .filter(|_| self.was_vacant);
         let journals = operations.flat_map(|(_, directory)| Journal::read(directory));
-        for mut journal in journals.filter(|it| it.can_be_undone() && it.is_of_copy()) {
+        for mut journal in journals.filter(Journal::can_be_undone) {
             journal
                 .close_with(&Step::Final)
                 .doing("write", &journal.directory)?;
         }
         Ok(())
-    }
-
-    /// Closes an operation that has only saved files from an unfinished download, which an update
-    /// supersedes. They stay in the bin: an undo would put half-written files over delivered ones.
-    pub(crate) fn close_superseded(&self) -> Result<(), StorageError> {
-        match self.interrupted() {
-            Some(mut journal) if journal.steps.iter().all(Step::is_removal) => {
-                (journal.close_with(&Step::Final)).doing("write", &journal.directory)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Returns whether a step has been taken, and the operation is not finished.
-    pub(crate) fn is_open(&self) -> bool {
-        self.journal.is_some()
     }
 
     /// Fails unless the bin has room for steps at these `subpaths`. The files themselves need none.
@@ -143,7 +127,7 @@ impl Operation {
 
     /// Returns an unused place in the bin for the file that belongs at `path`, and records it.
     /// `new` is the stamp of the file that replaces it.
-    pub(crate) fn slot(&mut self, path: &Path, new: Option<Stamp>) -> io::Result<PathBuf> {
+    fn slot(&mut self, path: &Path, new: Option<Stamp>) -> io::Result<PathBuf> {
         let subpath = self.subpath(path)?;
         let name = match subpath.parent() {
             Some(_) => subpath.as_os_str(),
@@ -250,7 +234,7 @@ impl Operation {
         let journal = match self.journal.take() {
             Some(journal) => journal,
             None => {
-                let create = || Journal::create(self.bin.add_operation()?);
+                let create = || Journal::create(self.bin.add_directory(OPERATION)?);
                 let interrupted = self.interrupted();
                 self.has_new_journal = interrupted.is_none();
                 let mut journal = interrupted.map_or_else(create, Ok)?;

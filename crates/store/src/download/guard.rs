@@ -14,7 +14,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::names::part_path;
 use crate::disk::Root;
-use crate::displace::{Bin, Operation, displace};
+use crate::displace::{Bin, Operation, Rescue, displace};
 use crate::error::IoContext;
 use crate::own::is_staged;
 use crate::paths::{exists, is_directory, leaves};
@@ -34,12 +34,14 @@ pub(super) struct Guard {
     earlier: Vec<Tree>,
     /// The files that may be written over.
     cleared: Mutex<BTreeSet<PathBuf>>,
+    rescue: Mutex<Rescue>,
     operation: Mutex<Operation>,
 }
 
 impl Guard {
     pub(super) fn new(store: &DiskStore, download: &Root, others: &[(DiskStore, Root)]) -> Self {
         let out = download.path.clone();
+        let bin = Bin::of(&out);
         Self {
             store: store.clone(),
             root: download.cid,
@@ -47,15 +49,20 @@ impl Guard {
             tree: OnceLock::new(),
             earlier: Vec::from_iter(others.iter().map(|(store, it)| known_tree(store, it.cid))),
             cleared: Mutex::default(),
-            operation: Mutex::new(Operation::new(Bin::of(&out))),
+            rescue: Mutex::new(Rescue::new(bin.clone())),
+            operation: Mutex::new(Operation::new(bin)),
             out,
         }
     }
 
+    /// Replaces the output's own bin.
+    pub(super) fn use_bin(&self, bin: Bin) {
+        *lock(&self.rescue) = Rescue::new(bin.clone());
+        *self.operation() = Operation::new(bin);
+    }
+
     pub(super) fn operation(&self) -> MutexGuard<'_, Operation> {
-        self.operation
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
+        lock(&self.operation)
     }
 
     /// Prepares to resume the file at `path`, which is about to get this `size`.
@@ -63,10 +70,10 @@ impl Guard {
         let found = path.symlink_metadata()?;
         let is_earlier = |subpath| self.earlier.iter().any(|it| it.explains(subpath, path));
         if self.guarded(path).is_none_or(is_earlier) {
-            self.cleared().insert(path.to_owned());
+            lock(&self.cleared).insert(path.to_owned());
             return Ok(());
         }
-        self.cleared().remove(path);
+        lock(&self.cleared).remove(path);
         match found.len() != size && holds_data(path, &found) {
             true => self.preserve(path),
             false => Ok(()),
@@ -77,9 +84,9 @@ impl Guard {
     /// stays, because its other blocks are still of use.
     pub(super) fn preserve(&self, path: &Path) -> io::Result<()> {
         // The lock makes the other writers of the file wait for the copy.
-        let mut cleared = self.cleared();
+        let mut cleared = lock(&self.cleared);
         if let Some(subpath) = self.guarded(path).filter(|_| !cleared.contains(path)) {
-            let slot = self.operation().slot(&self.out.join(subpath), None)?;
+            let slot = lock(&self.rescue).slot(subpath)?;
             let copied = fs::copy(path, &slot).and_then(|_| flush_path(&slot));
             copied.inspect_err(|_| drop(fs::remove_file(&slot)))?;
             cleared.insert(path.to_owned());
@@ -124,7 +131,7 @@ impl Guard {
     }
 
     fn move_to_bin(&self, subpath: &Path) -> io::Result<()> {
-        let slot = self.operation().slot(&self.out.join(subpath), None)?;
+        let slot = lock(&self.rescue).slot(subpath)?;
         displace(&self.part.join(subpath), &slot, None)
     }
 
@@ -137,10 +144,6 @@ impl Guard {
     fn trees(&self) -> impl Iterator<Item = &Tree> {
         let own = self.tree.get_or_init(|| known_tree(&self.store, self.root));
         self.earlier.iter().chain([own])
-    }
-
-    fn cleared(&self) -> MutexGuard<'_, BTreeSet<PathBuf>> {
-        self.cleared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -156,6 +159,10 @@ pub(crate) fn remove_tree(path: &Path) -> io::Result<()> {
         true => fs::remove_dir_all(path),
         false => fs::remove_file(path),
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn known_tree(store: &DiskStore, root: Cid) -> Tree {

@@ -66,7 +66,7 @@ use bytes::Bytes;
 use crate::cid::{RAW, inline_data};
 use crate::disk::index::Op;
 use crate::disk::{Root, RootKind};
-use crate::displace::{Bin, Operation};
+use crate::displace::Bin;
 use crate::hash::{Block, supported, verify};
 use crate::platform::names::is_storable;
 use crate::platform::read_exact_at;
@@ -270,7 +270,7 @@ impl Download {
         state.output.may_add |= scope.may_add;
         state.output.overwrite &= !scope.keeps_output;
         if let Some(bin) = scope.bin.clone() {
-            *state.output.guard.operation() = Operation::new(bin);
+            state.output.guard.use_bin(bin);
         }
         drop(state);
         self.scope = scope;

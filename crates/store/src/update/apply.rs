@@ -88,7 +88,6 @@ impl Update {
             self.record.save()?;
         }
         self.operation.check_room(self.record.intents.keys())?;
-        self.operation.close_superseded()?;
         let (obstacles, others) = gone
             .difference(&moved)
             .partition(|it| self.is_in_the_way(it));
@@ -141,15 +140,12 @@ impl Update {
         let root = self.tree.root;
         let out = &self.out;
         self.staging.clear(store, &root)?;
-        // An open operation would take in the files that are saved from the `.part`.
-        if self.tree.filter.is_none() && !self.operation.is_open() {
+        if self.tree.filter.is_none() {
             // An unfinished first download is superseded. If this fails, it stays listed.
             if part_path(out).exists() && store.has_other_download(&root, out)? {
                 let _ = Download::begin(store, root, out, true, 0).map(Download::abandon);
             }
             let _ = store.give_up(|begun| begun.path == *out);
-            // The next update tries this again.
-            let _ = self.operation.close_superseded();
         }
         Ok(())
     }

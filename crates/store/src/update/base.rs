@@ -16,11 +16,7 @@ impl Record {
     /// Lets an undo restore this record, if an ordinary download of `tree` has used the bin since
     /// `mark`.
     pub fn add_to_bin(&self, tree: &Tree, mark: Mark) -> Result<(), StorageError> {
-        let bin = Bin::of(&self.destination);
-        let Some((_, mut last)) = bin
-            .last()
-            .filter(|(_, it)| it.can_be_undone() && bin.mark() != mark)
-        else {
+        let Some((mut last, _)) = Bin::of(&self.destination).last_since(mark) else {
             return Ok(());
         };
         let is_file = |path| tree.get(path).is_some_and(|it| !it.is_directory());

@@ -52,8 +52,7 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
     let Some(mut journal) = last_to_undo(bin)? else {
         return Ok(None);
     };
-    // Only what was saved from an unfinished download needs no copy to go back to.
-    if journal.is_of_copy() && copy.symlink_metadata().is_err() {
+    if copy.symlink_metadata().is_err() {
         return Err(UpdateError::Missing(journal.directory));
     }
     let mut bases = Record::bases(&journal);

@@ -37,7 +37,7 @@ impl Term {
     }
 
     fn expire_after(&self, days: u64) {
-        let now = self.out.metadata().unwrap().modified().unwrap();
+        let now = self.sender().metadata().unwrap().modified().unwrap();
         expire(
             &Bin::of(&self.out),
             now + Duration::from_secs(days * 86_400),
@@ -274,15 +274,24 @@ fn work_in_an_unfinished_download_goes_to_the_bin_and_the_senders_files_do_not()
             begin().abandon().unwrap();
         }
         assert_eq!(term.binned(), work.map(|it| it.1));
-        term.undo().unwrap();
-        assert_eq!(work.map(|it| text(&term.out, it.0)), work.map(|it| it.1));
-        assert_eq!(term.records().load(&term.out).is_of(&root), resumes);
+        term.expire_after(365);
+        let saved = term.bin().join("part-1");
+        assert_eq!(work.map(|it| text(&saved, it.0)), work.map(|it| it.1));
+        assert_eq!(Bin::of(&term.out).size(), (3, 24));
+        assert!(term.undo().is_none());
     }
 }
 
 #[test]
-fn an_undo_puts_nothing_of_a_superseded_download_into_the_copy() {
-    for case in ["same version", "later version", "two updates", "abandoned"] {
+fn an_undo_puts_nothing_of_an_unfinished_download_into_the_copy() {
+    for case in [
+        "same version",
+        "later version",
+        "two updates",
+        "abandoned",
+        "resumed",
+        "interrupted update",
+    ] {
         let term = Term::with(&["anchor"]);
         let mut before = snapshot(&term.out);
         write(&term.sender(), "anchor", "replaced");
@@ -290,23 +299,38 @@ fn an_undo_puts_nothing_of_a_superseded_download_into_the_copy() {
         let root = term.publish();
         let begin = || Download::begin(&term.world.store, root, &term.out, true, 0).unwrap();
         begin().fill(&term.world.source).unwrap();
-        // A full disk leaves half a block, which cannot be told from an edit.
-        write(&term.world.part(), "report", "rep\0\0\0");
-        if case == "abandoned" {
-            begin().abandon().unwrap();
-        }
-        if case != "same version" {
-            write(&term.sender(), "second", "second");
-        }
+        // It cannot be told from an edit.
+        write(&term.world.part(), "report", "damage");
         let bin = Bin::of(&term.out);
         let mark = bin.mark();
-        term.update(term.publish());
-        let saved = bin.superseded_since(mark).map(|it| it.paths);
-        assert_eq!(saved, (case != "abandoned").then(|| vec!["report".into()]));
-        assert_eq!(
-            bin.displaced_since(mark).unwrap().paths,
-            [Path::new("anchor")]
-        );
+        match case {
+            "same version" => drop(term.update(root)),
+            "resumed" => {
+                let download = begin();
+                download.fill(&term.world.source).unwrap();
+                download.finish().unwrap();
+            }
+            "interrupted update" => {
+                let (mut update, _) = term.plan(root).unwrap();
+                term.stage(&update);
+                let proceed = &mut || ControlFlow::Continue(());
+                update.apply(&[], false, proceed).unwrap();
+                drop(update);
+                begin().abandon().unwrap();
+            }
+            _ => {
+                if case == "abandoned" {
+                    begin().abandon().unwrap();
+                }
+                write(&term.sender(), "second", "second");
+                term.update(term.publish());
+            }
+        }
+        let saved = Vec::from_iter(bin.rescued_since(mark).flat_map(|it| it.paths));
+        assert_eq!(saved, [Path::new("report")], "{case}");
+        assert!(bin.rescued_since(bin.mark()).next().is_none(), "{case}");
+        let displaced = bin.displaced_since(mark).unwrap().paths;
+        assert_eq!(displaced, [Path::new("anchor")], "{case}");
         if case == "two updates" {
             before = snapshot(&term.out);
             write(&term.sender(), "third", "third");
@@ -314,28 +338,8 @@ fn an_undo_puts_nothing_of_a_superseded_download_into_the_copy() {
         }
         term.undo().unwrap();
         assert_eq!(snapshot(&term.out), before, "{case}");
-        assert!(term.binned().iter().any(|it| it == "rep\0\0\0"));
+        assert!(term.binned().iter().any(|it| it == "damage"), "{case}");
     }
-}
-
-#[test]
-fn an_unfinished_update_supersedes_no_download() {
-    let term = Term::with(&["anchor"]);
-    let before = snapshot(&term.out);
-    write(&term.sender(), "report", "report");
-    let root = term.publish();
-    let download = Download::begin(&term.world.store, root, &term.out, true, 0);
-    download.unwrap().fill(&term.world.source).unwrap();
-    write(&term.world.part(), "report", "rep\0\0\0");
-    let (mut update, _) = term.plan(root).unwrap();
-    term.stage(&update);
-    let proceed = &mut || ControlFlow::Continue(());
-    update.apply(&[], false, proceed).unwrap();
-    update.discard_download().unwrap();
-    drop(update);
-    term.undo().unwrap();
-    assert_eq!(snapshot(&term.out), before);
-    assert_eq!(text(&term.world.part(), "report"), "rep\0\0\0");
 }
 
 #[test]
@@ -370,7 +374,7 @@ fn only_the_users_links_in_an_unfinished_download_go_to_the_bin() {
         } else {
             download.abandon().unwrap();
         }
-        term.undo().unwrap();
-        assert_eq!(term.out.join("mine").read_link().unwrap(), Path::new("a"));
+        let saved = term.bin().join("part-1/mine");
+        assert_eq!(saved.read_link().unwrap(), Path::new("a"));
     }
 }
