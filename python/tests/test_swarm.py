@@ -67,6 +67,13 @@ def test_it_takes_as_long_as_the_built_in_swarm(rate: int, latency: int, receive
     assert python == pytest.approx(built_in, rel=0.2)
 
 
+@pytest.mark.long
+@pytest.mark.untraced
+@pytest.mark.parametrize("seed", seeds(range(100, 116)))
+def test_a_built_in_swarm_finishes_if_a_block_takes_longer_than_its_idle_timeout(seed: int) -> None:
+    seconds(swarm("files", 64, latency=200, receivers=12), seed)
+
+
 def test_a_block_that_takes_longer_than_the_patience_is_awaited_and_sent_once() -> None:
     run = swarm(pg.Swarm, 64, receivers=3, blocks=2, parameters={"slots": 1}).simulate(1)
     assert pg.Swarm.patience < 2**23 / 64_000

@@ -426,6 +426,10 @@ impl Client {
         if !session.alarm.fire(now) {
             return;
         }
+        // Our wants queue behind a block that we are sending, for minutes on a very slow link.
+        if session.members().any(|it| env.server.is_uploading(it.peer)) {
+            session.on_deferred(now, config);
+        }
         let stuck = self.wants.stuck_of(number);
         skipping::note_refusals(session, &stuck, &self.wants);
         match session.check(now, !stuck.is_empty(), config) {
@@ -488,7 +492,8 @@ impl Client {
         }
         for session in self.sessions.values_mut() {
             // Also wake when the fetch starts to accept offers from slow sources.
-            let selective = Some(session.selective_until()).filter(|at| !is_endgame && *at > now);
+            let selective =
+                Some(session.selective_until(config)).filter(|at| !is_endgame && *at > now);
             let at = session.due(config).min(selective.unwrap_or(Time::MAX));
             session.alarm.set(at, Timer::Fetch(session.number), env.cx);
         }

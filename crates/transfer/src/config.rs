@@ -138,6 +138,12 @@ impl Config {
         }
     }
 
+    /// Returns the longest time that a fetch waits by choice, which leaves it most of the idle
+    /// timeout to use any source.
+    pub(crate) fn starvation(&self) -> Duration {
+        self.patience / 3
+    }
+
     /// Returns whether sending is limited by the driver's reports of written bytes.
     pub(crate) fn has_streams(&self) -> bool {
         self.outstanding_bytes.is_some()

@@ -16,7 +16,7 @@ use crate::source::{Blocks, LossReason, Source, State};
 use crate::walk::Walk;
 use crate::{Config, FetchError, FetchSummary};
 
-/// A busy source can postpone a fetch's timeout by this multiple of [`Config::patience`].
+/// Other transfers can postpone a fetch's timeout by this multiple of [`Config::patience`].
 const MAX_POSTPONEMENT: u32 = 10;
 /// The cost of a certain duplicate, in block times. A move that causes one must save this much.
 const DUPLICATE_COST: u64 = 2;
@@ -48,7 +48,7 @@ pub(crate) struct Session {
     started: Time,
     /// The time of the last progress.
     progress: Time,
-    /// The last time that a busy source deferred one of our wants.
+    /// The last time that one of our wants waited behind another transfer.
     last_deferred: Time,
     /// The last time that the wantlist was resent to all members.
     wantlist_resent: Time,
@@ -204,17 +204,18 @@ impl Session {
         now.since(self.progress) >= config.retry
     }
 
-    /// Returns whether over a third of the idle timeout has passed without progress.
+    /// Returns whether the fetch has made no progress for over [`Config::starvation`].
     pub(crate) fn is_starved(&self, now: Time, config: &Config) -> bool {
-        now.since(self.progress) > config.patience / 3
+        now.since(self.progress) > config.starvation()
     }
 
     /// Returns the time until which the fetch may pass over slow offers. Afterwards it takes any.
-    pub(crate) fn selective_until(&self) -> Time {
-        self.progress + self.leaf_time.unwrap_or_default()
+    /// On a very slow link, a leaf's time exceeds the idle timeout.
+    pub(crate) fn selective_until(&self, config: &Config) -> Time {
+        self.progress + self.leaf_time.unwrap_or_default().min(config.starvation())
     }
 
-    /// Postpones the timeout, because a source has the blocks but serves other peers first.
+    /// Postpones the timeout, because our wants wait behind other transfers.
     pub(crate) fn on_deferred(&mut self, now: Time, config: &Config) {
         self.last_deferred =
             now.min(self.progress + config.patience.saturating_mul(MAX_POSTPONEMENT));
@@ -317,7 +318,7 @@ impl Session {
     /// dropped them.
     pub(crate) fn revive(&mut self, now: Time, config: &Config) {
         let is_starved =
-            self.is_starved(now, config) && now.since(self.wantlist_resent) > config.patience / 3;
+            self.is_starved(now, config) && now.since(self.wantlist_resent) > config.starvation();
         if is_starved {
             self.wantlist_resent = now;
         }

@@ -62,7 +62,7 @@ impl Client {
             (candidates.iter_mut()).for_each(|it| it.free |= allocation.asked < allocation.quota);
             let session = self.sessions.get(&want.fetches[0]);
             // Shortly after progress, a fetch passes over slow sources to wait for a better offer.
-            let may_wait = session.is_some_and(|it| stats.now < it.selective_until());
+            let may_wait = session.is_some_and(|it| stats.now < it.selective_until(stats.config));
             if let Some(next) = self.next_offer(want, stats).filter(|_| may_wait) {
                 (candidates.iter_mut()).for_each(|it| it.free &= !next.beats(it.eta));
             }

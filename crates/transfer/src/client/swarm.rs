@@ -228,7 +228,7 @@ impl Client {
         let mut requests = self.slow_trials(stats.config).flat_map(Link::requests);
         self.links.get(&peer).is_some_and(is_unknown)
             && self.is_fetching_member(peer)
-            && requests.any(|it| stats.now < it.at + stats.config.patience / 3)
+            && requests.any(|it| stats.now < it.at + stats.config.starvation())
     }
 
     /// Returns the estimate for a future offer, if `want` is a leaf of a swarm.
