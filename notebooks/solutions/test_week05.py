@@ -148,7 +148,10 @@ def test_exercise_4_views_forget_within_eight_periods() -> None:
 
 
 def test_exercise_5_a_small_passive_view_leaves_fragments(week: ModuleType) -> None:
-    assert week.mass_failure(0.8, passive=2)["after"] == pytest.approx(0.6, abs=0.1)
+    small = [week.mass_failure(0.8, passive=2, seed=it)["after"] for it in range(1, 6)]
+    assert small[0] < 0.1 and small[1] == pytest.approx(0.8, abs=0.05)
+    assert max(small) < 1
+    assert [week.mass_failure(0.8, seed=it)["after"] for it in range(1, 6)] == [1] * 5
 
 
 def test_exercise_6_new_links_do_not_bring_old_payloads() -> None:

@@ -103,7 +103,7 @@ def test_the_overlay_breaks_as_percolation_predicts_and_is_repaired(failed: floa
 
 
 def test_one_survivor_in_twenty_suffices_after_thirty_cycles() -> None:
-    """Its peers settle for 50 cycles, and try all 30 passive entries. Ours may try one a cycle."""
+    """The paper's peers settle for 50 cycles."""
     settled = 50 * definitions("gossip-failures")["CYCLE"]
     reached = reach(0.95, SEEDS[3:6], repair_cycles=30, settled=settled)
     assert reached["after repair"] == pytest.approx(0.9, abs=0.05)

@@ -273,6 +273,9 @@ impl Protocol for HyParView {
             self.evict(peer, cx);
             self.rejoin.await_answer(peer);
             self.request_neighbours(cx);
+        } else if self.has_room(peer, cx) {
+            // After a mass failure, the few live entries must be found before their views are full.
+            self.request_neighbour(cx);
         }
     }
 
@@ -379,21 +382,28 @@ impl HyParView {
         self.add_passive(&[from], cx);
     }
 
-    /// Sends a `Neighbour` request to one passive peer per free slot. Each is removed from the
-    /// passive view and added to a view again when it responds, so failed peers drop out.
+    /// Requests a neighbour for each free slot.
     fn request_neighbours(&mut self, cx: &mut Cx<'_, Self>) {
-        let missing = (cx.config().active as usize).saturating_sub(self.active.len());
-        let alone = self.active.is_empty();
-        if alone && self.passive.is_empty() {
+        if self.active.is_empty() && self.passive.is_empty() {
             self.add_passive(&self.rejoin.bootstrap(), cx);
         }
-        for _ in 0..missing.min(self.passive.len()) {
-            let at = cx.rng().index(self.passive.len());
-            let peer = self.passive.swap_remove(at);
-            cx.send(peer, Message::Neighbour { alone });
-            if alone {
-                self.rejoin.await_answer(peer);
-            }
+        for _ in self.active.len()..cx.config().active as usize {
+            self.request_neighbour(cx);
+        }
+    }
+
+    /// Sends a `Neighbour` request to a random passive peer, if there is one. It is removed from
+    /// the passive view and added to a view again when it responds, so failed peers drop out.
+    fn request_neighbour(&mut self, cx: &mut Cx<'_, Self>) {
+        if self.passive.is_empty() {
+            return;
+        }
+        let at = cx.rng().index(self.passive.len());
+        let peer = self.passive.swap_remove(at);
+        let alone = self.active.is_empty();
+        cx.send(peer, Message::Neighbour { alone });
+        if alone {
+            self.rejoin.await_answer(peer);
         }
     }
 
@@ -645,5 +655,41 @@ impl Message {
             (Some(8), _) => Message::Ping,
             _ => return Err(WireError::Invalid("unknown kind or mismatched fields")),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use peerglass_core::{Effect, PeerKeys, Rng, Time};
+
+    use super::*;
+
+    #[test]
+    fn all_passive_entries_are_tried_once_without_waiting_for_a_heartbeat() {
+        let dead = Vec::from_iter((1..=30).map(Peer));
+        let mut view = HyParView {
+            passive: dead.clone(),
+            ..HyParView::default()
+        };
+        view.rejoin.set_bootstrap(&dead[..1], Peer(0));
+        let (config, mut rng) = (Config::default(), Rng::new(1));
+        let (mut effects, mut tried) = (Vec::new(), Vec::new());
+        let mut failed = None;
+        while tried.len() <= dead.len() {
+            let keys = PeerKeys::derived(7);
+            let cx = &mut Cx::new(Time::ZERO, Peer(0), &config, keys, &mut rng, &mut effects);
+            match failed {
+                None => view.on_timer(Timer::Ping, cx),
+                Some(peer) => view.on_unreachable(peer, cx),
+            }
+            effects.retain(|it| matches!(it, Effect::Send { .. }));
+            let Some(Effect::Send { to, .. }) = effects.pop() else {
+                break;
+            };
+            tried.push(to);
+            failed = Some(to);
+        }
+        tried.sort();
+        assert_eq!(tried, dead);
     }
 }
