@@ -55,22 +55,23 @@ impl Binned {
 pub(crate) struct BinWatch {
     pub(crate) bin: Bin,
     mark: Mark,
+    records: Records,
     reporter: Reporter,
 }
 
 impl BinWatch {
-    pub(crate) fn new(bin: Bin, reporter: &Reporter) -> Self {
+    pub(crate) fn new(bin: Bin, records: Records, reporter: &Reporter) -> Self {
         Self {
             mark: bin.mark(),
             bin,
+            records,
             reporter: reporter.clone(),
         }
     }
 
     /// Returns the directory with the files that were displaced, if there are any.
     pub(crate) fn directory(&self) -> Option<String> {
-        let rescued = || self.bin.rescued_since(self.mark).next();
-        let displaced = self.bin.displaced_since(self.mark).or_else(rescued)?;
+        let displaced = self.bin.displaced_since(self.mark)?;
         Some(displaced.directory.display().to_string())
     }
 }
@@ -85,15 +86,17 @@ impl Drop for BinWatch {
         }
         for rescued in self.bin.rescued_since(self.mark) {
             self.reporter.info(rescue_notice(&rescued));
+            // A download that never completes has no record. If this fails, `clean` omits its bin.
+            let _ = self.records.add_bin(&self.bin);
         }
         expire(&self.bin, SystemTime::now());
     }
 }
 
-/// Says what was last saved from an unfinished download of `copy`, if it is still in the bin.
-pub fn last_rescue_notice(copy: &Path) -> Option<String> {
-    let mut rescued = Bin::of(copy).rescued_since(Mark::default());
-    rescued.next().as_ref().map(rescue_notice)
+/// Says what the bin of `copy` holds from unfinished downloads.
+pub fn rescue_notices(copy: &Path) -> impl Iterator<Item = String> + use<> {
+    let rescued = Bin::of(copy).rescued_since(Mark::default());
+    rescued.map(|it| rescue_notice(&it))
 }
 
 fn rescue_notice(rescued: &Displaced) -> String {

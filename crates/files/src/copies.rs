@@ -12,7 +12,7 @@ use peerglass_store::{DiskStore, DownloadError, ImportOptions, Imported, ParityE
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::bins::{Binned, last_rescue_notice, notice, undo};
+use crate::bins::{Binned, notice, rescue_notices, undo};
 use crate::clock::unix_seconds;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
@@ -89,7 +89,7 @@ pub(crate) fn retrieve(
         dir.reporter
             .info(notice("the files", bin.as_ref(), retrieved.path.as_ref()));
     }
-    if let Some(notice) = last_rescue_notice(retrieved.path.as_ref()) {
+    for notice in rescue_notices(retrieved.path.as_ref()) {
         dir.reporter.info(notice);
     }
     Ok(retrieved)

@@ -33,7 +33,7 @@ use crate::status::Status;
 use crate::stores::entry::Entry;
 use crate::verify::Verified;
 
-pub use crate::bins::{last_rescue_notice, notice as bin_notice};
+pub use crate::bins::{notice as bin_notice, rescue_notices};
 pub use crate::codes::query::Query;
 pub use crate::codes::redeem::Accept;
 pub use crate::error::{Code, While};

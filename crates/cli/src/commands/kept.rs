@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{Accept, Daemon, FilesExt, Query, bin_notice, last_rescue_notice};
+use peerglass_files::internal::{Accept, Daemon, FilesExt, Query, bin_notice, rescue_notices};
 use peerglass_files::{GetOptions, Kept, KeptState, Options};
 
 use crate::args::GetArgs;
@@ -88,7 +88,7 @@ pub(crate) fn describe(kept: &Kept, indent: &str) -> String {
             .iter()
             .map(|it| complete(bin_notice("the files", it.as_ref(), kept.path.as_ref()))),
     );
-    lines.extend(last_rescue_notice(kept.path.as_ref()));
+    lines.extend(rescue_notices(kept.path.as_ref()));
     for line in lines.into_iter().chain(kept.problem.clone()) {
         text += &format!("\n{indent}{}", one_line(line));
     }

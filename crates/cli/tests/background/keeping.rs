@@ -98,6 +98,25 @@ fn unshare_ends_a_download_with_or_without_a_daemon_and_leaves_no_part() {
 }
 
 #[test]
+fn work_in_a_discarded_download_is_named_listed_and_not_undone() {
+    let (sender, here) = (Home::new(), Home::new());
+    sender.file("folder/video", 8_000_000);
+    let (_sharing, shared) = sender.share(&["folder", "--up=400K"]);
+    let _daemon = node(&here, &[]);
+    keep(&here, &[field(&shared, "ticket"), "-o", "copy"]).fine();
+    until("it fetches", || here.has("copy.part/video"));
+    here.write("copy.part/notes", "mine");
+    let ended = here.run(&["unshare", "copy"]).fine();
+    let notice = "part-1 has notes from an unfinished download";
+    assert!(ended.err.contains(notice), "{ended:#?}");
+    assert_eq!(here.read(".copy.peerglass-bin/part-1/notes"), b"mine");
+    let cleaned = here.run(&["clean", "--json"]).fine().json();
+    assert_eq!(cleaned["bins"][0]["files"], 1);
+    here.run(&["undo", "copy"]).fails(3, &[]);
+    assert!(!here.has("copy"));
+}
+
+#[test]
 fn a_download_of_a_closed_group_is_paused_outside_it() {
     let (sender, here) = (Home::new(), Home::new());
     sender.file("file", 10);

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use peerglass_store::update::Bin;
+use peerglass_store::update::{Bin, Records};
 
 use super::{Files, push_to};
 use crate::bins::{self, BinWatch, Binned, Undone};
@@ -179,7 +179,8 @@ impl Files {
         emit: Emit<'_, Entry>,
     ) -> Result<(), Error> {
         // An unfinished download may hold files of the user's.
-        let watch = |path: &PathBuf| BinWatch::new(Bin::of(path), &self.dir.reporter);
+        let records = || Records::new(self.dir.path());
+        let watch = |path: &PathBuf| BinWatch::new(Bin::of(path), records(), &self.dir.reporter);
         let _watches = Vec::from_iter(what.iter().map(watch));
         remove(&self.dir, from, what, emit)
     }

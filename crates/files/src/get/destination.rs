@@ -184,7 +184,8 @@ impl Policy {
             let around = file
                 .and_then(|it| policy.records.copy_with(it))
                 .map(Bin::of);
-            Ok(BinWatch::new(around.unwrap_or(own), &policy.reporter))
+            let bin = around.unwrap_or(own);
+            Ok(BinWatch::new(bin, policy.records, &policy.reporter))
         })
         .await
     }

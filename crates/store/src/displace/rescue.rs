@@ -6,7 +6,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::{Bin, Displaced, Mark};
+use super::{Bin, Displaced, Mark, remove_empty};
 use crate::paths::{exists, leaves, make_parents};
 
 /// The start of the name of a rescue's directory, which ends in a number.
@@ -41,6 +41,13 @@ impl Rescue {
 }
 
 impl Bin {
+    /// Removes the directories that a failed rescue, or a user who has taken the files, left empty.
+    pub(crate) fn remove_empty_rescues(&self) {
+        for (_, directory) in self.numbered(RESCUE) {
+            remove_empty(&directory);
+        }
+    }
+
     /// Returns the files that were saved from unfinished downloads after `mark`, newest first.
     pub fn rescued_since(&self, mark: Mark) -> impl Iterator<Item = Displaced> + use<> {
         let all = self.numbered(RESCUE).into_iter();

@@ -279,6 +279,11 @@ fn work_in_an_unfinished_download_goes_to_the_bin_and_the_senders_files_do_not()
         assert_eq!(work.map(|it| text(&saved, it.0)), work.map(|it| it.1));
         assert_eq!(Bin::of(&term.out).size(), (3, 24));
         assert!(term.undo().is_none());
+        for (name, _) in work {
+            fs::remove_file(saved.join(name)).unwrap();
+        }
+        term.expire_after(0);
+        assert!(!term.bin().exists());
     }
 }
 
