@@ -98,3 +98,6 @@ def test_bittyrant_gains_amid_skewed_uplinks() -> None:
     print(f"median {statistics.median(ratios):.2f}, interval {low:.2f} to {high:.2f}")
     assert low > 1
     assert math.prod(sorted(ratios)[:4]) > 1, "the notebook averages four runs"
+    equal = [book["speed_up"](book["simulate"](book["EQUAL"], seed=seed)) for seed in SEEDS]
+    print(f"median amid equal uplinks {statistics.median(equal):.2f}")
+    assert statistics.median(equal) < low

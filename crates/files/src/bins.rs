@@ -171,7 +171,7 @@ fn nothing_to_undo(bin: &Bin) -> String {
     match (bin.directory(), above) {
         (Some(_), _) if bin.size().0 == 0 => "every change is undone or has expired".to_owned(),
         (Some(directory), _) => format!(
-            "every change is undone or has expired: look for single files in {}",
+            "no change is left to undo: copy the files that you need out of the bin {}",
             name(&directory)
         ),
         (None, Some(copy)) => format!(

@@ -75,7 +75,7 @@ pub(crate) fn forget(
     files.remove_each(collection, &args.what, &mut |entry| {
         let ended = match entry.kind {
             EntryKind::Copied => "removed the stored copy",
-            EntryKind::Unfinished => "given up, and what had arrived is removed",
+            EntryKind::Unfinished => "given up",
             _ if entry.kept.is_some() => "no longer kept or shared",
             _ => "no longer shared",
         };

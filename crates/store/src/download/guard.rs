@@ -55,10 +55,12 @@ impl Guard {
         }
     }
 
-    /// Replaces the output's own bin.
+    /// Uses `bin`, which may be that of a copy around the output.
     pub(super) fn use_bin(&self, bin: Bin) {
-        *lock(&self.rescue) = Rescue::new(bin.clone());
-        *self.operation() = Operation::new(bin);
+        if bin.copy() != Bin::of(&self.out).copy() {
+            *lock(&self.rescue) = Rescue::new(bin.clone());
+            *self.operation() = Operation::new(bin);
+        }
     }
 
     pub(super) fn operation(&self) -> MutexGuard<'_, Operation> {
