@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-use peerglass_core::text;
+use peerglass_core::internal::text_input;
 use peerglass_trace::{Capture, RunHeader};
 use serde::{Deserialize, Serialize};
 
@@ -88,7 +88,7 @@ impl Manifest {
 
     /// Reads the manifest in `dir`. Returns `None` if it is missing or not a Peerglass manifest.
     pub(crate) fn read(dir: &Path) -> io::Result<Option<Self>> {
-        let text = match File::open(dir.join(NAME)).and_then(text::read) {
+        let text = match File::open(dir.join(NAME)).and_then(text_input::read) {
             Err(error)
                 if matches!(
                     error.kind(),
@@ -166,7 +166,7 @@ struct Extras {
 
 impl Extras {
     fn read(dir: &Path) -> Option<Self> {
-        let text = File::open(dir.join(NAME)).and_then(text::read).ok()?;
+        let text = File::open(dir.join(NAME)).and_then(text_input::read).ok()?;
         serde_json::from_str(&text).ok()
     }
 }

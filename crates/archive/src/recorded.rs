@@ -28,7 +28,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
 use peerglass_core::Peer;
-use peerglass_core::text::Decoder;
+use peerglass_core::internal::text_input::Decoder;
 use peerglass_trace::filter::Look;
 use peerglass_trace::follow::{self, Chain, Until};
 use peerglass_trace::internal::{CORRECTIONS, WalkExt};

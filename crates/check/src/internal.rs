@@ -9,7 +9,7 @@ use peerglass_core::{Cx, Effect, Protocol, Saved, expose};
 use crate::gap::Gaps;
 use crate::native::{Input, Life, Place};
 
-pub use self::hooks::Hooks;
+pub use self::hooks::{Hooks, Salted};
 
 expose! {
     pub trait LifeExt<P> for Life<P>

@@ -14,6 +14,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use peerglass_core::{Cx, Effect, Key, Known, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 
 use crate::gap::{Gap, Gaps};
+use crate::internal::{Hooks, Salted};
 use crate::system::{Event, Outcome, System};
 
 /// The state of a peer between two events: its memory and its disk.
@@ -281,6 +282,60 @@ where
         self.handle_salted(peer, state, now, event, 0, gaps)
     }
 
+    fn hooks(&self) -> &dyn Hooks<Self> {
+        self
+    }
+
+    fn handles_unreachable(&self) -> bool {
+        true
+    }
+
+    /// The RNG's seed is that of [`Event::Start`] in the same state.
+    fn unreachable(
+        &self,
+        peer: usize,
+        state: &Life<P>,
+        now: Duration,
+        other: usize,
+        gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
+        let place = self.place(peer, now, dice::<Self>(peer, Some(state), &Event::Start));
+        let outcome = self.outcome(Some(state), &place, gaps, |protocol, _, cx| {
+            protocol.on_unreachable(Peer(other as u32), cx);
+        });
+        Ok(vec![outcome?])
+    }
+
+    fn survivor(&self, peer: usize, state: &Life<P>) -> Result<Option<Life<P>>, ReadsClock> {
+        let mut life = state.clone();
+        if let Some(restored) = life.restored(&self.place(peer, Duration::ZERO, 0)) {
+            life.protocol = restored;
+        }
+        Ok(Some(life))
+    }
+}
+
+impl<P, F> Hooks<Self> for Native<P, F>
+where
+    P: Protocol<Command: Clone> + Clone + Eq + Hash + Debug,
+    P::Message: Eq + Hash + Debug,
+    P::Timer: Eq + Hash + Debug,
+    P::Event: Clone + Eq + Hash + Debug,
+    F: Fn(usize) -> P,
+{
+    fn salted(&self) -> Option<&dyn Salted<Self>> {
+        Some(self)
+    }
+}
+
+impl<P, F> Salted<Self> for Native<P, F>
+where
+    P: Protocol<Command: Clone> + Clone + Eq + Hash + Debug,
+    P::Message: Eq + Hash + Debug,
+    P::Timer: Eq + Hash + Debug,
+    P::Event: Clone + Eq + Hash + Debug,
+    F: Fn(usize) -> P,
+{
     /// A restart has a second outcome if the protocol restores nothing: it keeps its memory.
     fn handle_salted(
         &self,
@@ -310,34 +365,6 @@ where
             })?);
         }
         Ok(outcomes)
-    }
-
-    fn handles_unreachable(&self) -> bool {
-        true
-    }
-
-    /// The RNG's seed is that of [`Event::Start`] in the same state.
-    fn unreachable(
-        &self,
-        peer: usize,
-        state: &Life<P>,
-        now: Duration,
-        other: usize,
-        gaps: &mut Gaps,
-    ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
-        let place = self.place(peer, now, dice::<Self>(peer, Some(state), &Event::Start));
-        let outcome = self.outcome(Some(state), &place, gaps, |protocol, _, cx| {
-            protocol.on_unreachable(Peer(other as u32), cx);
-        });
-        Ok(vec![outcome?])
-    }
-
-    fn survivor(&self, peer: usize, state: &Life<P>) -> Result<Option<Life<P>>, ReadsClock> {
-        let mut life = state.clone();
-        if let Some(restored) = life.restored(&self.place(peer, Duration::ZERO, 0)) {
-            life.protocol = restored;
-        }
-        Ok(Some(life))
     }
 }
 

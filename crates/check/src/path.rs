@@ -94,7 +94,7 @@ pub struct Detail {
     pub is_cut_off: bool,
     /// For a lost message, whether a partition dropped it. That is not a separate fault either.
     pub is_partitioned: bool,
-    /// The salt that was passed to [`System::handle_salted`].
+    /// The salt that was passed to `Salted::handle_salted`.
     #[doc(hidden)]
     pub salt: u32,
 }

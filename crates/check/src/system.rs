@@ -63,21 +63,6 @@ pub trait System {
         self.handle(peer, state, now, event)
     }
 
-    /// Does the same as [`System::handle_with_gaps`]. If that reports
-    /// [`Gap::Random`](crate::Gap::Random), each nonzero `salt` gives different random numbers.
-    #[doc(hidden)]
-    fn handle_salted(
-        &self,
-        peer: usize,
-        state: Option<&Self::State>,
-        now: Duration,
-        event: Event<'_, Self>,
-        _salt: u32,
-        gaps: &mut Gaps,
-    ) -> Result<Vec<Outcome<Self>>, Self::Error> {
-        self.handle_with_gaps(peer, state, now, event, gaps)
-    }
-
     /// Returns whether `message` travels on the stream from its sender to its receiver, as in the
     /// simulator. A stream delivers its messages once and in order. It loses some only if one of
     /// its peers crashes or a partition separates them, and its peers then learn of that.

@@ -43,7 +43,7 @@
 //! ```
 
 mod contact;
-mod flips;
+pub(crate) mod flips;
 mod peers;
 
 use std::borrow::Cow;
@@ -53,7 +53,7 @@ pub use flips::Flips;
 pub use peers::SimulatedPeers;
 
 use crate::layout::Format;
-use crate::wire::{Directory, WireError, put_frame, take_frame, varint_len};
+use crate::wire::{Directory, WireError, put_frame, varint_len};
 use crate::{Peer, Rng, Time};
 
 /// The wire format of a protocol's messages. See the [module documentation](self).
@@ -113,24 +113,8 @@ pub trait Codec: Send + Sync {
         packet: &PacketView<'_, Self::Message>,
         rng: &mut Rng,
     ) -> Result<Self::Message, Cow<'static, str>> {
-        flip_bits(self, packet, rng)
+        flips::flip_bits(self, packet, rng)
     }
-}
-
-/// The default of [`Codec::damage`], for codecs that override it for some messages only.
-#[doc(hidden)]
-pub fn flip_bits<C: Codec + ?Sized>(
-    codec: &C,
-    packet: &PacketView<'_, C::Message>,
-    rng: &mut Rng,
-) -> Result<C::Message, Cow<'static, str>> {
-    let mut frame = Vec::new();
-    codec.capture(packet, &mut frame);
-    Flips::draw(frame.len() as u64, rng).apply(&mut frame);
-    let body = take_frame(&mut &frame[..], frame.len()).map_err(|error| error.to_string())?;
-    let mut peers = SimulatedPeers::between(packet.from, packet.to);
-    let message = codec.decode(body, &mut peers);
-    message.map_err(|error| error.to_string().into())
 }
 
 /// A message that is about to cross the simulated network.
@@ -154,6 +138,7 @@ mod tests {
 
     use super::*;
     use crate::Rng;
+    use crate::wire::take_frame;
     use crate::wire::{FieldReader, put_bytes_field};
 
     /// A codec whose only message names a peer.

@@ -11,11 +11,13 @@ pub mod quantity;
 pub mod quic;
 pub mod redact;
 pub mod stored_text;
+pub mod text_input;
 
 use crate::describe::Step;
 use crate::{Cx, Operation, Protocol, Show, Shown, expose};
 
 pub use self::alarm::Alarm;
+pub use crate::codec::flips::flip_bits;
 
 expose! {
     pub trait CxExt<P> for Cx<'_, P>

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use peerglass_store::internal::under;
 use peerglass_store::update;
 use serde::{Deserialize, Serialize};
 
@@ -59,12 +60,12 @@ impl Change {
             update::Reverted::Moved(from) => (ChangeKind::Moved, Some(from)),
             update::Reverted::Kept(earlier) => (ChangeKind::Kept, earlier),
         };
-        Self::new(&update::under(out, below), kind, other)
+        Self::new(&under(out, below), kind, other)
     }
 
     /// Converts the change at `below` in the update of `out`.
     pub(crate) fn of_update(out: &Path, below: &Path, change: &update::Change) -> Self {
-        let path = update::under(out, below);
+        let path = under(out, below);
         let (kind, other) = match change {
             update::Change::Added => (ChangeKind::Added, None),
             update::Change::Replaced => (ChangeKind::Replaced, None),

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use peerglass_store::update::{Kind, under};
+use peerglass_store::internal::under;
+use peerglass_store::update::Kind;
 use serde::Serialize;
 
 use crate::codes::query::Query;

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use peerglass_core::{Peer, Protocol, expose};
 
 use crate::checkpoints::Checkpoints;
+use crate::interface::{GENERAL, Invariants};
 use crate::scenario::{Scenario, ScenarioError};
 
 pub use crate::hunt::external::hunt_externally;
-pub use crate::hunt::invariant_names;
 pub use crate::network::{set_link_latencies, stream_threshold};
 pub use crate::outcomes::{Outcomes, Receipt, Route};
 pub use crate::scenario::seeded_ties::{is_earlier_case, is_saved_case};
@@ -23,6 +23,23 @@ pub fn set_external_invariants(scenario: &mut Scenario, invariants: Arc<dyn Exte
     if let Some(protocol) = &mut scenario.protocol {
         protocol.external_invariants = Some(invariants);
     }
+}
+
+/// Returns the names of the invariants in `invariants` that apply to `scenario`: in a hunt if
+/// `is_hunt`, and otherwise in a model check.
+#[must_use]
+pub fn invariant_names(
+    scenario: &Scenario,
+    invariants: &Invariants,
+    is_hunt: bool,
+) -> Vec<&'static str> {
+    let general = GENERAL.iter().filter(|name| is_hunt || **name == "panic");
+    let own = match is_hunt {
+        true => scenario.registry_entry().laws(),
+        false => scenario.registry_entry().state_invariants(),
+    };
+    let all = own.iter().chain(general).copied();
+    all.filter(|name| invariants.wants(name)).collect()
 }
 
 /// Returns the text that `scenario` was parsed from. Its file may be a pipe, readable only once.

@@ -4,7 +4,7 @@ mod spelling;
 
 use std::path::Path;
 
-use peerglass_core::text;
+use peerglass_core::internal::text_input;
 use serde::Deserialize;
 use toml::de::{DeTable, Deserializer};
 
@@ -36,7 +36,7 @@ impl Scenario {
             file: file.to_owned(),
             source,
         })?;
-        let text = text::read(&bytes[..]).map_err(|_| not_utf8(&bytes, file))?;
+        let text = text_input::read(&bytes[..]).map_err(|_| not_utf8(&bytes, file))?;
         let scenario = Self::parse_about(&text, file, protocols)?;
         check_paths(&scenario)?;
         Ok(scenario)

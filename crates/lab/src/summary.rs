@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use peerglass_sim::internal::nearest_rank;
 use peerglass_sim::statistics;
 use peerglass_trace::{DropCause, Totals};
 use serde::Serialize;
@@ -141,7 +142,7 @@ impl Quantiles {
     #[must_use]
     pub fn of(mut values: Vec<f64>) -> Option<Self> {
         values.sort_by(f64::total_cmp);
-        let rank = |share| statistics::nearest_rank(&values, share);
+        let rank = |share| nearest_rank(&values, share);
         Some(Self {
             mean: mean(&values)?,
             p50: rank(0.5)?,

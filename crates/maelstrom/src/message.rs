@@ -96,8 +96,9 @@ impl<'a> Line<'a> {
         const ADVICE: &str = "write only messages to standard output, and logs to standard error";
         let text = str::from_utf8(bytes).map_err(|_| format!("is not UTF-8: {ADVICE}"))?;
         // Some runtimes begin their output with a byte order mark.
-        let line: Object<'a> = serde_json::from_str(peerglass_core::text::without_mark(text))
-            .map_err(|_| format!("is not a JSON object: {ADVICE}"))?;
+        let line: Object<'a> =
+            serde_json::from_str(peerglass_core::internal::text_input::without_mark(text))
+                .map_err(|_| format!("is not a JSON object: {ADVICE}"))?;
         if let [(key, deadline)] = &line.0[..]
             && key == "idle"
         {

@@ -104,7 +104,9 @@ fn interpreter_of(script: &Path) -> Vec<OsString> {
     let mut head = Vec::new();
     if fs::File::open(script).is_ok_and(|file| file.take(512).read_to_end(&mut head).is_ok()) {
         let head = String::from_utf8_lossy(&head);
-        let line = peerglass_core::text::without_mark(&head).lines().next();
+        let line = peerglass_core::internal::text_input::without_mark(&head)
+            .lines()
+            .next();
         if let Some(line) = line.and_then(|line| line.strip_prefix("#!")) {
             return match cfg!(windows) {
                 true => without_unix_paths(line),

@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 
 use libp2p::PeerId;
 use peerglass_core::internal::pasted;
-use peerglass_core::text;
+use peerglass_core::internal::text_input;
 use peerglass_store::private;
 use thiserror::Error;
 
@@ -86,7 +86,7 @@ impl Invitation {
 
     /// Loads an invitation, and restricts the file's permissions to its owner.
     pub fn load(path: &Path) -> Result<Self, InvitationError> {
-        let text = match File::open(path).and_then(|file| text::read(file.take(1024))) {
+        let text = match File::open(path).and_then(|file| text_input::read(file.take(1024))) {
             Err(source) if source.kind() != io::ErrorKind::InvalidData => {
                 let path = path.to_owned();
                 return Err(InvitationError::Unreadable { path, source });

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use peerglass_archive::{WholeFile, manifest};
 use peerglass_catalog::protocols;
-use peerglass_core::text;
+use peerglass_core::internal::text_input;
 use peerglass_lab::Scenario;
 use peerglass_runner::scenario_about;
 use pyo3::prelude::*;
@@ -27,7 +27,7 @@ impl ScenarioFile {
         let is_generated = || {
             let written =
                 scenario_about(folder, protocols()).and_then(|scenario| scenario.to_toml().ok());
-            written.is_some() && written == fs::File::open(&file).and_then(text::read).ok()
+            written.is_some() && written == fs::File::open(&file).and_then(text_input::read).ok()
         };
         let is_free = !file.exists() || (folder.join(manifest::NAME).exists() && is_generated());
         is_free.then_some(Self(file))

@@ -59,7 +59,7 @@ fn table(json: &str) -> PyResult<toml::Table> {
 /// Decodes a text file as an editor saved it. Returns `None` for an unknown encoding.
 #[pyfunction]
 pub(crate) fn decode(bytes: &[u8]) -> Option<String> {
-    peerglass_core::text::read(bytes).ok()
+    peerglass_core::internal::text_input::read(bytes).ok()
 }
 
 /// Returns the names of the built-in protocols, without the one that is the default.

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use peerglass_core::codec::{Codec, PacketView, flip_bits};
+use peerglass_core::codec::{Codec, PacketView};
+use peerglass_core::internal::flip_bits;
 use peerglass_core::wire::{Directory, WireError, varint_len};
 use peerglass_core::{Peer as Handle, Rng, Value};
 use peerglass_lab::Scenario;

@@ -51,8 +51,9 @@ use std::time::Instant;
 
 use peerglass_archive::internal::RecordingExt;
 use peerglass_archive::{Recording, WholeFile, manifest};
+use peerglass_core::Time;
+use peerglass_core::internal::text_input;
 use peerglass_core::plain::one_line;
-use peerglass_core::{Time, text};
 use peerglass_lab::expect::{Expectation, Unmet};
 use peerglass_lab::formula::{Formula, FormulaError, Numbers};
 use peerglass_lab::internal::Outcomes;
@@ -234,7 +235,7 @@ pub fn scenario_of(dir: &Path) -> Option<Scenario> {
 #[must_use]
 pub fn scenario_about(dir: &Path, protocols: &[&'static dyn AnyProtocol]) -> Option<Scenario> {
     let file = dir.join(SCENARIO);
-    let text = File::open(&file).and_then(text::read).ok()?;
+    let text = File::open(&file).and_then(text_input::read).ok()?;
     Scenario::parse_about(&text, &file, protocols).ok()
 }
 
@@ -297,7 +298,7 @@ fn refuse_overwrite(dir: &Path, read: &Path, scenario: &str) -> Result<(), Strin
     let canonical = |file: &Path| std::fs::canonicalize(file).ok();
     let is_read = canonical(&scenario_file)
         .is_some_and(|scenario_file| canonical(read) == Some(scenario_file));
-    let stored = || File::open(&scenario_file).and_then(text::read);
+    let stored = || File::open(&scenario_file).and_then(text_input::read);
     if is_read && !stored().is_ok_and(|stored| stored == scenario) {
         return Err(format!(
             "{} is the scenario that is run, and would be overwritten",

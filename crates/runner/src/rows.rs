@@ -12,6 +12,7 @@ use std::io::{BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use peerglass_archive::{Cells, Grid, WholeFile};
+use peerglass_core::internal::text_input;
 use peerglass_core::plain::one_line;
 use peerglass_core::text;
 use peerglass_lab::experiment::{Experiment, Row};
@@ -83,7 +84,7 @@ impl Rows {
         let doing = || format!("read the runs in {}", one_line(path.display()));
         let file = File::open(&path).blaming_input(doing)?;
         let mut rows = Vec::new();
-        for line in text::Decoder::new(BufReader::new(file)).lines() {
+        for line in text_input::Decoder::new(BufReader::new(file)).lines() {
             rows.extend(serde_json::from_str::<Row>(&line.doing(doing)?));
         }
         Ok(rows)

@@ -21,6 +21,7 @@ use crate::world::Tap;
 pub use crate::intervene::Intervention;
 pub use crate::queue::ties::Ranked;
 pub use crate::show::record_state;
+pub use crate::statistics::rank::nearest_rank;
 pub use crate::stepping::InFlight;
 pub use crate::window::{Detailed, Sieve};
 

@@ -15,7 +15,8 @@ use crate::saved::{SavedError, SavedFile};
 use crate::source::{Local, ReadError};
 
 pub use crate::download::plan::Selection;
-pub use crate::paths::is_system_entry;
+pub use crate::import::directory::measure_except;
+pub use crate::paths::{is_system_entry, under};
 pub use crate::platform::names::{for_windows, storable_name};
 pub use crate::platform::{Lock, flush_path, free_space, lasting_identity, sync_all};
 

@@ -11,7 +11,6 @@ use crate::HashKind;
 use crate::platform::{identity, longest_name};
 
 /// Joins `subpath` to `base`.
-#[doc(hidden)]
 #[must_use]
 pub fn under(base: &Path, subpath: &Path) -> PathBuf {
     // Joining an empty path would add a trailing slash, which is invalid for a file.

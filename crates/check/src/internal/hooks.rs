@@ -1,7 +1,10 @@
 //! [`Hooks`]: what a search asks of our own systems, beyond [`System`].
 
+use core::time::Duration;
+
 use super::audit::Auditor;
-use crate::system::{System, View};
+use crate::gap::Gaps;
+use crate::system::{Event, Outcome, System, View};
 
 /// The hooks of a system with impure handlers, caches, or states that cannot be compared.
 pub trait Hooks<S: System + ?Sized> {
@@ -56,6 +59,26 @@ pub trait Hooks<S: System + ?Sized> {
     fn auditor(&self) -> Option<&dyn Auditor<S>> {
         None
     }
+
+    /// Returns the system itself, if its handlers can draw random numbers.
+    fn salted(&self) -> Option<&dyn Salted<S>> {
+        None
+    }
+}
+
+/// A system whose handlers can run again with other random numbers.
+pub trait Salted<S: System + ?Sized> {
+    /// Does the same as [`System::handle_with_gaps`]. If that reports
+    /// [`Gap::Random`](crate::Gap::Random), each nonzero `salt` gives different random numbers.
+    fn handle_salted(
+        &self,
+        peer: usize,
+        state: Option<&S::State>,
+        now: Duration,
+        event: Event<'_, S>,
+        salt: u32,
+        gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<S>>, S::Error>;
 }
 
 /// The hooks of a system that needs none.

@@ -10,8 +10,8 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 
 use indicatif::HumanBytes;
 use peerglass_core::internal::pasted;
+use peerglass_core::internal::text_input::Decoder;
 use peerglass_core::plain::{lines, one_line};
-use peerglass_core::text::Decoder;
 use peerglass_files::internal::{
     Accept, Delivery, FilesExt, GetOptionsExt, Query, Seeding, read_text,
 };

@@ -1,9 +1,12 @@
 //! [`Flips`]: bit errors in a frame.
 
 use core::ops::Range;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
+use super::{Codec, PacketView, SimulatedPeers};
 use crate::Rng;
+use crate::wire::take_frame;
 
 /// The maximum number of bit errors in one message.
 const MAX_FLIPS: u32 = 8;
@@ -78,6 +81,21 @@ impl FromIterator<u64> for Flips {
     fn from_iter<T: IntoIterator<Item = u64>>(bits: T) -> Self {
         Self(bits.into_iter().collect())
     }
+}
+
+/// The default of [`Codec::damage`], for codecs that override it for some messages only.
+pub fn flip_bits<C: Codec + ?Sized>(
+    codec: &C,
+    packet: &PacketView<'_, C::Message>,
+    rng: &mut Rng,
+) -> Result<C::Message, Cow<'static, str>> {
+    let mut frame = Vec::new();
+    codec.capture(packet, &mut frame);
+    Flips::draw(frame.len() as u64, rng).apply(&mut frame);
+    let body = take_frame(&mut &frame[..], frame.len()).map_err(|error| error.to_string())?;
+    let mut peers = SimulatedPeers::between(packet.from, packet.to);
+    let message = codec.decode(body, &mut peers);
+    message.map_err(|error| error.to_string().into())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use peerglass_store::ImportOptions;
-use peerglass_store::import::measure_except;
+use peerglass_store::internal::measure_except;
 
 use crate::error::{Error, While};
 

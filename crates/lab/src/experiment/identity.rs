@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-use peerglass_core::{Key, text};
+use peerglass_core::Key;
+use peerglass_core::internal::text_input;
 use peerglass_store::{Dag, ImportOptions};
 
 use super::{Experiment, Variant};
@@ -54,7 +55,7 @@ fn identity(scenario: &Scenario, cache: &mut DigestCache) -> String {
 /// Returns the digest of a file. For text, it does not depend on the platform that saved the file.
 fn digest(file: &Path, is_text: bool) -> String {
     let options = ImportOptions::default();
-    let read = match is_text.then(|| File::open(file).and_then(text::read)) {
+    let read = match is_text.then(|| File::open(file).and_then(text_input::read)) {
         Some(Ok(text)) => Dag::of_reader(&mut text.as_bytes(), &options),
         _ => Dag::of_path(file, &options),
     };

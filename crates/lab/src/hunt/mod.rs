@@ -38,7 +38,7 @@ use serde::Serialize;
 use thiserror::Error;
 
 use crate::content::ContentError;
-use crate::interface::{GENERAL, Invariants};
+use crate::interface::Invariants;
 use crate::run::RunError;
 use crate::runner::Prepared;
 use crate::scenario::Scenario;
@@ -244,24 +244,6 @@ impl Hunt {
     ) -> Result<Shrunk, HuntError> {
         shrink::shrink(found, budget, &self.prepared, watcher)
     }
-}
-
-/// Returns the names of the invariants in `invariants` that apply to `scenario`: in a hunt if
-/// `is_hunt`, and otherwise in a model check.
-#[doc(hidden)]
-#[must_use]
-pub fn invariant_names(
-    scenario: &Scenario,
-    invariants: &Invariants,
-    is_hunt: bool,
-) -> Vec<&'static str> {
-    let general = GENERAL.iter().filter(|name| is_hunt || **name == "panic");
-    let own = match is_hunt {
-        true => scenario.registry_entry().laws(),
-        false => scenario.registry_entry().state_invariants(),
-    };
-    let all = own.iter().chain(general).copied();
-    all.filter(|name| invariants.wants(name)).collect()
 }
 
 /// The state shared by the threads of a hunt.

@@ -13,7 +13,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 use std::time::Duration;
 
-use peerglass_check::internal::Hooks;
+use peerglass_check::internal::{Hooks, Salted};
 use peerglass_check::native::{ReadsClock, dice};
 use peerglass_check::{Event, Gap, Gaps, Outcome, System};
 use peerglass_core::{Describe, Fields, Peer};
@@ -151,32 +151,6 @@ impl System for Histories {
         self.handle_salted(peer, state, now, event, 0, &mut Gaps::new())
     }
 
-    fn handle_salted(
-        &self,
-        peer: usize,
-        state: Option<&History>,
-        now: Duration,
-        event: Event<'_, Self>,
-        salt: u32,
-        gaps: &mut Gaps,
-    ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
-        let seed = dice(peer, state, &event) ^ u64::from(salt);
-        let inputs = match event {
-            Event::Start => match state {
-                None => vec![Input::Start],
-                Some(state) if state.is_restored => vec![Input::Restart],
-                Some(_) => vec![Input::Restart, Input::RestartWithMemory],
-            },
-            Event::Message { from, message } => {
-                vec![Input::Message(Peer(from as u32), message.clone())]
-            }
-            Event::Timer(timer) => vec![Input::Timer(timer.clone())],
-            Event::Ask(number) => vec![Input::Request(number)],
-        };
-        let call = |input| self.call((peer, state), now, seed, input, gaps);
-        inputs.into_iter().map(call).collect()
-    }
-
     fn handles_unreachable(&self) -> bool {
         true
     }
@@ -202,7 +176,39 @@ impl System for Histories {
     }
 }
 
+impl Salted<Self> for Histories {
+    fn handle_salted(
+        &self,
+        peer: usize,
+        state: Option<&History>,
+        now: Duration,
+        event: Event<'_, Self>,
+        salt: u32,
+        gaps: &mut Gaps,
+    ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
+        let seed = dice(peer, state, &event) ^ u64::from(salt);
+        let inputs = match event {
+            Event::Start => match state {
+                None => vec![Input::Start],
+                Some(state) if state.is_restored => vec![Input::Restart],
+                Some(_) => vec![Input::Restart, Input::RestartWithMemory],
+            },
+            Event::Message { from, message } => {
+                vec![Input::Message(Peer(from as u32), message.clone())]
+            }
+            Event::Timer(timer) => vec![Input::Timer(timer.clone())],
+            Event::Ask(number) => vec![Input::Request(number)],
+        };
+        let call = |input| self.call((peer, state), now, seed, input, gaps);
+        inputs.into_iter().map(call).collect()
+    }
+}
+
 impl Hooks<Self> for Histories {
+    fn salted(&self) -> Option<&dyn Salted<Self>> {
+        Some(self)
+    }
+
     fn has_comparable_states(&self) -> bool {
         false
     }

@@ -21,7 +21,7 @@ use core::str::FromStr;
 use core::time::Duration;
 
 use peerglass_core::Time;
-use peerglass_core::text::without_mark;
+use peerglass_core::internal::text_input::without_mark;
 
 use super::DirectoryError::{self, Expected};
 use super::{Directory, Entry, MAX_NODES, Role};

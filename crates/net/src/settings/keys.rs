@@ -91,8 +91,8 @@ impl Settings {
             path: path.to_owned(),
             why,
         };
-        let text =
-            peerglass_core::text::read(&bytes[..]).map_err(|why| invalid(why.to_string()))?;
+        let text = peerglass_core::internal::text_input::read(&bytes[..])
+            .map_err(|why| invalid(why.to_string()))?;
         let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
         if extension != "yaml" && extension != "yml" {
             let keys = from_toml(&text).map_err(|why| match extension.to_str() {

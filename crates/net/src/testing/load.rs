@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use peerglass_sim::statistics::nearest_rank;
+use peerglass_sim::internal::nearest_rank;
 use thiserror::Error;
 
 use crate::{Message, Net, PublicKey, SendError, Stopped, Undelivered};

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-use peerglass_check::internal::Hooks;
 use peerglass_check::internal::audit::{Auditor, Invocation};
+use peerglass_check::internal::{Hooks, Salted};
 use peerglass_check::path::{Detail, What};
 use peerglass_check::{Event, Gap, Gaps, Moment, Outcome, System, View};
 use peerglass_core::Rng;
@@ -524,19 +524,6 @@ impl System for ClassSystem {
         self.handle_salted(peer, state, now, event, 0, gaps)
     }
 
-    fn handle_salted(
-        &self,
-        peer: usize,
-        state: Option<&Data>,
-        now: Duration,
-        event: Event<'_, Self>,
-        salt: u32,
-        gaps: &mut Gaps,
-    ) -> PyResult<Vec<Outcome<Self>>> {
-        let call = Call::new(peer, state, now, Input::Event(event), gaps);
-        self.call(&Call { salt, ..call })
-    }
-
     fn is_streamed(&self, message: &Sent) -> bool {
         message.is_streamed
     }
@@ -607,7 +594,26 @@ impl System for ClassSystem {
     }
 }
 
+impl Salted<Self> for ClassSystem {
+    fn handle_salted(
+        &self,
+        peer: usize,
+        state: Option<&Data>,
+        now: Duration,
+        event: Event<'_, Self>,
+        salt: u32,
+        gaps: &mut Gaps,
+    ) -> PyResult<Vec<Outcome<Self>>> {
+        let call = Call::new(peer, state, now, Input::Event(event), gaps);
+        self.call(&Call { salt, ..call })
+    }
+}
+
 impl Hooks<Self> for ClassSystem {
+    fn salted(&self) -> Option<&dyn Salted<Self>> {
+        Some(self)
+    }
+
     fn check_answers(
         &self,
         peers: &[View<'_, Self>],

@@ -24,6 +24,7 @@
 
 mod comparison;
 mod quantile;
+pub(crate) mod rank;
 
 use core::fmt;
 
@@ -31,6 +32,7 @@ use peerglass_core::Rng;
 
 pub use comparison::{Comparison, Tolerance};
 pub use quantile::{normal_quantile, student_quantile};
+use rank::nearest_rank;
 
 /// The number of resamples in [`median_interval`]. At 99 %, the bounds are then the 10th smallest
 /// and largest medians.
@@ -100,16 +102,6 @@ pub fn median(values: &[f64]) -> Option<f64> {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
     nearest_rank(&sorted, 0.5)
-}
-
-/// Returns the smallest value that at least `share` of the values do not exceed, or `None` if there
-/// are none.
-#[doc(hidden)]
-pub fn nearest_rank<T: Copy>(sorted: &[T], share: f64) -> Option<T> {
-    let rank = (share * sorted.len() as f64).ceil() as usize;
-    sorted
-        .get(rank.min(sorted.len()).saturating_sub(1))
-        .copied()
 }
 
 /// Returns Student's t interval for the mean, given one value per run: mean ± t(n − 1) · s/√n

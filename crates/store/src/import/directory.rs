@@ -6,7 +6,7 @@ use std::io;
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use super::left_out::{OrLeaveOut, Stop};
-use super::{Excludes, Import, ImportError, ImportOptions, LeftOut, Why};
+use super::{Import, ImportError, ImportOptions, LeftOut, Why};
 use crate::dag_pb::{PbLink, PbNode};
 use crate::hamt::{self, SHARD_ABOVE, write_node};
 use crate::hash::cid_of;
@@ -197,9 +197,12 @@ fn is_hidden(name: &[u8]) -> bool {
     name.starts_with(b".")
 }
 
+/// A predicate that excludes an entry, given its path and whether it is a directory.
+pub(crate) type Excludes<'a> = &'a (dyn Fn(&Path, bool) -> bool + Sync);
+
 /// Returns the total size of the files that an import would read. Unreadable entries count as zero;
 /// the import reports them.
-pub(super) fn measure(
+pub fn measure_except(
     path: &Path,
     options: &ImportOptions,
     excludes: Excludes<'_>,

@@ -22,7 +22,7 @@
 //!   content that never existed). If the root of the import is such an entry, the import fails.
 //! * Peerglass's own files are never imported, by whatever path they are reached.
 
-mod directory;
+pub(crate) mod directory;
 mod file;
 mod holes;
 mod layout;
@@ -35,6 +35,8 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+pub(crate) use self::directory::Excludes;
+use self::directory::measure_except;
 use crate::hash::HashKind;
 use crate::{BlockSink, Cid, Leaf, Metadata, NodeBlock, StorageError};
 
@@ -198,20 +200,6 @@ pub fn import_reader(
 /// Returns the total size of the files that an import of `path` would read, for a progress bar.
 pub fn measure(path: &Path, options: &ImportOptions) -> Result<u64, ImportError> {
     measure_except(path, options, &|_, _| false)
-}
-
-/// A predicate that excludes an entry, given its path and whether it is a directory.
-#[doc(hidden)]
-pub type Excludes<'a> = &'a (dyn Fn(&Path, bool) -> bool + Sync);
-
-/// As [`measure`], without the entries that are excluded.
-#[doc(hidden)]
-pub fn measure_except(
-    path: &Path,
-    options: &ImportOptions,
-    excludes: Excludes<'_>,
-) -> Result<u64, ImportError> {
-    directory::measure(path, options, excludes)
 }
 
 /// The state of one pass.

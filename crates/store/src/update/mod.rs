@@ -56,5 +56,4 @@ pub use crate::disk::sources::Sources;
 pub use crate::displace::{Bin, Displaced, Mark};
 pub use crate::notes::{Lineage, Notes};
 pub use crate::own::is_bin;
-pub use crate::paths::under;
 pub use crate::tree::{Entry, Filter, Kind, Piece, Tree, Walk};

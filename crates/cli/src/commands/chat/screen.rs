@@ -170,7 +170,7 @@ pub(super) fn open(output: Output) -> (Screen, Keyboard) {
 
 /// Reads one line for each prompt, until the input ends or the keyboard is dropped.
 fn read(mut prompts: Receiver<String>, typed: &Sender<io::Result<String>>) {
-    let mut lines = peerglass_core::text::Decoder::new(stdin().lock()).split(b'\n');
+    let mut lines = peerglass_core::internal::text_input::Decoder::new(stdin().lock()).split(b'\n');
     while prompts.blocking_recv().is_some()
         && let Some(line) = lines.next()
     {
