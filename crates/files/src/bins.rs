@@ -84,13 +84,19 @@ impl Drop for BinWatch {
             let names = name_some(paths.iter().map(shown), paths.len());
             self.reporter.info(notice(&names, &directory, copy));
         }
-        for rescued in self.bin.rescued_since(self.mark) {
-            self.reporter.info(rescue_notice(&rescued));
-            // A download that never completes has no record. If this fails, `clean` omits its bin.
-            let _ = self.records.add_bin(&self.bin);
-        }
+        report_rescues(&self.bin, self.mark, &self.records, &self.reporter);
         expire(&self.bin, SystemTime::now());
     }
+}
+
+/// Tells the user what has been saved from unfinished downloads after `mark`.
+pub(crate) fn report_rescues(bin: &Bin, mark: Mark, records: &Records, reporter: &Reporter) {
+    let mut all = bin.rescued_since(mark).peekable();
+    if all.peek().is_some() {
+        // A download that never completes has no record. If this fails, `clean` omits its bin.
+        let _ = records.add_bin(bin);
+    }
+    all.for_each(|rescued| reporter.info(rescue_notice(&rescued)));
 }
 
 /// Says what the bin of `copy` holds from unfinished downloads.

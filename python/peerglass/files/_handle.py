@@ -264,7 +264,10 @@ class Files:
         return await self._call(Binned, _native.Files.empty_bin, path)
 
     async def unshare(self, path_or_cid: StrPath) -> tuple[Entry, ...]:
-        """Ends a share or a kept download, and returns the removed entries. The files stay."""
+        """Ends a share or a kept download, and returns the removed entries.
+
+        Only an unfinished download is deleted.
+        """
         return await self._call(tuple[Entry, ...], _native.Files.unshare, path_or_cid)
 
     async def store(

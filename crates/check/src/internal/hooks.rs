@@ -6,7 +6,7 @@ use super::audit::Auditor;
 use crate::gap::Gaps;
 use crate::system::{Event, Outcome, System, View};
 
-/// The hooks of a system with impure handlers, caches, or states that cannot be compared.
+/// The hooks of a system with impure or random handlers, caches, or states that cannot be compared.
 pub trait Hooks<S: System + ?Sized> {
     /// Fails if a peer has answered a request that was not made. `asked` returns the number of
     /// requests that a peer's application has made, which another peer's handler cannot know.

@@ -106,7 +106,7 @@ fn work_in_a_discarded_download_is_named_listed_and_not_undone() {
     keep(&here, &[field(&shared, "ticket"), "-o", "copy"]).fine();
     until("it fetches", || here.has("copy.part/video"));
     here.write("copy.part/notes", "mine");
-    let ended = here.run(&["unshare", "copy"]).fine();
+    let ended = here.run(&["unshare", field(&shared, "cid")]).fine();
     let notice = "part-1 has notes from an unfinished download";
     assert!(ended.err.contains(notice), "{ended:#?}");
     assert_eq!(here.read(".copy.peerglass-bin/part-1/notes"), b"mine");

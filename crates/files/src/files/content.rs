@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use peerglass_store::update::{Bin, Records};
+use peerglass_store::update::{Bin, Mark, Records};
 
 use super::{Files, push_to};
-use crate::bins::{self, BinWatch, Binned, Undone};
+use crate::bins::{self, Binned, Undone};
 use crate::copies::{Cleaned, Retrieved, Stored, dispatch, retrieve};
 use crate::error::Error;
 use crate::limits::{Quota, Usage};
@@ -18,7 +18,7 @@ use crate::requests::Request;
 use crate::saved::warn_if_unreadable;
 use crate::share::plan::explain_old_daemon;
 use crate::stores::Stores;
-use crate::stores::entry::Entry;
+use crate::stores::entry::{Entry, EntryKind};
 use crate::stores::remove::{Collection, remove};
 use crate::verify::{Verified, verify};
 
@@ -33,7 +33,8 @@ impl Files {
         outcome.map(|()| entries)
     }
 
-    /// Ends the shares and kept downloads with a path or CID, and returns them. The files stay.
+    /// Ends the shares and kept downloads with a path or CID, and returns them. Only an unfinished
+    /// download is deleted.
     ///
     /// # Errors
     ///
@@ -178,11 +179,15 @@ impl Files {
         what: &[PathBuf],
         emit: Emit<'_, Entry>,
     ) -> Result<(), Error> {
-        // An unfinished download may hold files of the user's.
-        let records = || Records::new(self.dir.path());
-        let watch = |path: &PathBuf| BinWatch::new(Bin::of(path), records(), &self.dir.reporter);
-        let _watches = Vec::from_iter(what.iter().map(watch));
-        remove(&self.dir, from, what, emit)
+        let records = Records::new(self.dir.path());
+        remove(&self.dir, from, what, &mut |entry: Entry| {
+            // An unfinished download may have held files of the user's.
+            if entry.kind != EntryKind::Copied {
+                let bin = Bin::of(entry.path.as_ref());
+                bins::report_rescues(&bin, Mark::default(), &records, &self.dir.reporter);
+            }
+            emit(entry)
+        })
     }
 
     /// As [`Files::verify`].

@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::{Bin, Displaced, Mark, remove_empty};
-use crate::paths::{exists, leaves, make_parents};
+use crate::paths::{exists, is_directory, leaves, make_parents};
 
 /// The start of the name of a rescue's directory, which ends in a number.
 pub(super) const RESCUE: &str = "part-";
@@ -28,8 +28,10 @@ impl Rescue {
     /// Returns an unused place in the bin for the file at `subpath` below the `.part`.
     pub(crate) fn slot(&mut self, subpath: &Path) -> io::Result<PathBuf> {
         loop {
-            // A path can be saved again, and then needs another directory.
+            // A new directory is needed for a path that is saved again, or if the user has taken
+            // the files and the empty directory has expired.
             if let Some(directory) = &self.directory
+                && is_directory(directory)
                 && make_parents(directory, subpath)?
                 && !exists(&directory.join(subpath))?
             {

@@ -57,6 +57,7 @@ impl Guard {
 
     /// Uses `bin`, which may be that of a copy around the output.
     pub(super) fn use_bin(&self, bin: Bin) {
+        // A rescue into the output's own bin may have begun.
         if bin.copy() != Bin::of(&self.out).copy() {
             *lock(&self.rescue) = Rescue::new(bin.clone());
             *self.operation() = Operation::new(bin);

@@ -200,8 +200,8 @@ fn is_hidden(name: &[u8]) -> bool {
 /// A predicate that excludes an entry, given its path and whether it is a directory.
 pub(crate) type Excludes<'a> = &'a (dyn Fn(&Path, bool) -> bool + Sync);
 
-/// Returns the total size of the files that an import would read. Unreadable entries count as zero;
-/// the import reports them.
+/// Returns the total size of the files that an import would read, without those that are
+/// excluded. Unreadable entries count as zero; the import reports them.
 pub fn measure_except(
     path: &Path,
     options: &ImportOptions,
