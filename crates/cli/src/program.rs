@@ -101,7 +101,7 @@ pub(crate) enum Command {
     /// List your shares, or with --near what others offer
     #[command(after_help = "Example: peerglass list --near")]
     List(ListArgs),
-    /// Stop sharing, or keeping a download; only an unfinished download is deleted
+    /// Stop sharing or keeping; only unfinished downloads are deleted
     #[command(after_help = "Example: peerglass unshare holiday")]
     Unshare(UnshareArgs),
     /// Show the state of the daemon and of every running `share`
