@@ -41,6 +41,7 @@ VARYING = "|".join(
         r"[\d.]+(?= s \(| MiB/s| MiB of it| servers)",
     ]
 )
+REACHABLE = "can now be reached from anywhere"
 RELAY = "21.3.0.1"
 ESCAPE = re.compile(r"\x1b\[[\d;?]*[A-Za-z]|\r")
 
@@ -111,6 +112,9 @@ class TwoComputers(GuideReader):
         self.callback(server.process.kill)
         self.serving.append(server)
         ready = "the share ends when" if "--once" in command else "Ctrl-C"
+        if REACHABLE in shown:
+            # A code that is used up sooner is never announced.
+            server.prints(REACHABLE)
         # As in guide.py, a command may fail only if the page shows some of its output.
         assert server.prints(ready) or shown.strip("…\n"), server.output()
         self.note_tokens(server.output())
