@@ -14,7 +14,7 @@ use crate::{
 pub enum Command {
     /// A command for the delivery layer.
     Mail(crate::Command, Headers),
-    /// A command for [`flow`].
+    /// A command for flow control.
     Flow(flow::Command),
     /// A transport's report of its rate or queue state.
     Link(pacing::Report),
@@ -50,19 +50,19 @@ pub enum Event {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Request {
-    /// For [`dialling`].
+    /// For `dialling`.
     Dialling(dialling::Request),
     /// For [`services`].
     Services(services::Request),
-    /// For [`subscriptions`].
+    /// For `subscriptions`.
     Subscriptions(subscriptions::Request),
-    /// For [`gateways`].
+    /// For `gateways`.
     Gateways(gateways::Request),
-    /// For [`credits`].
+    /// For `credits`.
     Credits(credits::Request),
-    /// For [`bundles`].
+    /// For `bundles`.
     Bundles(bundles::Request),
-    /// For [`detached`].
+    /// For `detached`.
     Detached(detached::Request),
     /// Asks which contacts are still being sent an answer or transient publications.
     Answering,
@@ -78,19 +78,19 @@ impl From<subscriptions::Request> for Request {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Reply {
-    /// From [`dialling`].
+    /// From `dialling`.
     Dialling(dialling::Reply),
     /// From [`services`].
     Services(services::Reply),
-    /// From [`subscriptions`].
+    /// From `subscriptions`.
     Subscriptions(subscriptions::Reply),
-    /// From [`gateways`].
+    /// From `gateways`.
     Gateways(gateways::Reply),
-    /// From [`credits`].
+    /// From `credits`.
     Credits(credits::Reply),
-    /// From [`bundles`].
+    /// From `bundles`.
     Bundles(bundles::Reply),
-    /// From [`detached`].
+    /// From `detached`.
     Detached(detached::Reply),
     /// The contacts that are still being sent an answer or transient publications.
     Answering(Vec<crate::PublicKey>),
@@ -102,25 +102,25 @@ pub enum Reply {
 pub enum Timer {
     /// A timer of the delivery layer.
     Mail(crate::Timer),
-    /// A [`flow`] timer.
+    /// A `flow` timer.
     Flow(flow::Timer),
     /// A [`pacing`] timer.
     Pacing(pacing::Timer),
-    /// A [`dialling`] timer.
+    /// A `dialling` timer.
     Dialling(dialling::Timer),
     /// A [`services`] timer.
     Services(services::Timer),
-    /// For [`subscriptions`]: the exchange with this contact is due for maintenance.
+    /// For `subscriptions`: the exchange with this contact is due for maintenance.
     Subscriptions(crate::PublicKey),
-    /// For [`subscriptions`]: waiting publications may have timed out at this time.
+    /// For `subscriptions`: waiting publications may have timed out at this time.
     Publication(Time),
-    /// For [`subscriptions`]: the members of work queues may be due for a poll.
+    /// For `subscriptions`: the members of work queues may be due for a poll.
     Jobs,
-    /// For [`subscriptions`]: waiting transient publications are due for a probe or a timeout.
+    /// For `subscriptions`: waiting transient publications are due for a probe or a timeout.
     Transient,
-    /// A [`gateways`] timer.
+    /// A `gateways` timer.
     Gateways(gateways::Timer),
-    /// A [`credits`] timer.
+    /// A `credits` timer.
     Credits(credits::Timer),
 }
 
