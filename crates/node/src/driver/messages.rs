@@ -8,6 +8,7 @@ use peerglass_stack::internal::StackExt;
 use peerglass_stack::{Command, Message, Tag};
 use peerglass_store::Cid;
 use peerglass_trace::{Cause, What};
+use peerglass_transfer::internal::ConfigExt;
 use peerglass_transfer::{self as transfer, Want};
 
 use super::Driver;
@@ -309,9 +310,8 @@ impl Driver {
             return;
         };
         // Relays are a last resort, so skip a relayed peer while a direct source has delivered
-        // within a third of the fetch's idle timeout. The peer is asked again on a new connection,
-        // and after a stall.
-        let stall = self.config.transfer.patience / 3;
+        // recently. The peer is asked again on a new connection, and after a stall.
+        let stall = self.config.transfer.starvation();
         let now = self.env.log.now();
         if self.dialer.connections().is_relayed(peer)
             && self.introductions.has_direct_source(&cid, stall, now)
