@@ -1,7 +1,7 @@
 //! [`Contents`]: the fields of records, as the same JSON objects as in JSON Lines.
 
 use peerglass_core::Peer;
-use peerglass_trace::json::Template;
+use peerglass_trace::internal::Template;
 
 use crate::chunk::{Packed, STEP};
 use crate::packing::put_sized;

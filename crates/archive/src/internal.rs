@@ -11,6 +11,8 @@ use crate::recorded::{Recorded, RecordedError};
 use crate::recording::Recording;
 use crate::run::Run;
 
+pub use crate::computed::{Segment, Source};
+
 expose! {
     pub trait RecordingExt for Recording {
         fn mark_partial(&mut self, selection: String);

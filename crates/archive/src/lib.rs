@@ -48,8 +48,7 @@
 pub mod batch;
 mod chunk;
 mod column;
-#[doc(hidden)]
-pub mod computed;
+mod computed;
 mod contents;
 mod encode;
 mod error;

@@ -141,7 +141,7 @@ impl Recorded {
             // An export or a killed run stores the filter only in its first record.
             _ => {
                 let first = self.rows(None).ok()?.next()?.ok()?;
-                peerglass_trace::partial::selection(&first).map(|it| it.to_string())
+                peerglass_trace::internal::partial_selection(&first).map(|it| it.to_string())
             }
         }
     }

@@ -1,8 +1,9 @@
 //! Items that only the crates of this workspace use. They are not part of the stable API.
 
-use peerglass_core::expose;
+use peerglass_core::{Cx, expose};
 
 use crate::chat::Chat;
+use crate::keys::PublicKey;
 use crate::people::Who;
 
 expose! {
@@ -10,5 +11,8 @@ expose! {
         fn reveal_plaintext(&mut self, is_on: bool);
         #[must_use]
         fn group_creator(&self, id: &str) -> Option<&Who>;
+        #[must_use]
+        fn blocks(&self, key: PublicKey) -> bool;
+        fn on_mail_held(&mut self, entry: u64, to: PublicKey, by: PublicKey, cx: &mut Cx<'_, Chat>);
     }
 }

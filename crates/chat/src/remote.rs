@@ -109,7 +109,7 @@ impl Chat {
 
     /// Returns whether the owner of `key` is blocked.
     #[must_use]
-    pub fn blocks(&self, key: PublicKey) -> bool {
+    pub(crate) fn blocks(&self, key: PublicKey) -> bool {
         self.roster.is_blocked(&Who::Key(key))
     }
 
@@ -201,7 +201,7 @@ impl Chat {
     }
 
     /// Reports that the friend `by` stores a message for its receiver.
-    pub fn on_mail_held(
+    pub(crate) fn on_mail_held(
         &mut self,
         entry: u64,
         to: PublicKey,

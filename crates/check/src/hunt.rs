@@ -31,7 +31,7 @@ mod corpus;
 mod cycle;
 mod explorer;
 mod options;
-mod recheck;
+pub(crate) mod recheck;
 mod runner;
 mod settle;
 mod shrink;
@@ -47,8 +47,6 @@ use crate::system::{Invariant, System};
 use conclusion::conclude;
 use explorer::Explorer;
 pub use options::Hunt;
-#[doc(hidden)]
-pub use recheck::{Recorded, recheck};
 use runner::{Runner, Stop};
 use timeline::Timelines;
 

@@ -1,6 +1,7 @@
 //! Items that only the crates of this workspace use. They are not part of the stable API.
 
 pub mod audit;
+pub(crate) mod handler;
 pub(crate) mod hooks;
 pub mod script;
 
@@ -9,7 +10,9 @@ use peerglass_core::{Cx, Effect, Protocol, Saved, expose};
 use crate::gap::Gaps;
 use crate::native::{Input, Life, Place};
 
-pub use self::hooks::{Hooks, Salted};
+pub use self::handler::Handler;
+pub use self::hooks::Hooks;
+pub use crate::hunt::recheck::{Recorded, recheck};
 
 expose! {
     pub trait LifeExt<P> for Life<P>

@@ -14,7 +14,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use peerglass_core::{Cx, Effect, Key, Known, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 
 use crate::gap::{Gap, Gaps};
-use crate::internal::{Hooks, Salted};
+use crate::internal::handler::Handler;
+use crate::internal::hooks::Hooks;
 use crate::system::{Event, Outcome, System};
 
 /// The state of a peer between two events: its memory and its disk.
@@ -63,11 +64,6 @@ pub struct Place<'a, P: Protocol> {
     /// The RNG seed for this call.
     pub dice: u64,
 }
-
-/// A handler call. Replays box their handlers, so that they share one instantiation of
-/// `Life::observe`.
-#[doc(hidden)]
-pub type Handler<'a, P> = Box<dyn FnOnce(&mut P, &Saved, &mut Cx<'_, P>) + 'a>;
 
 impl<P: Protocol> Life<P> {
     /// Creates a peer that has not started yet.
@@ -279,7 +275,7 @@ where
         event: Event<'_, Self>,
         gaps: &mut Gaps,
     ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
-        self.handle_salted(peer, state, now, event, 0, gaps)
+        self.handle_salted(self, (peer, state), now, event, 0, gaps)
     }
 
     fn hooks(&self) -> &dyn Hooks<Self> {
@@ -323,24 +319,11 @@ where
     P::Event: Clone + Eq + Hash + Debug,
     F: Fn(usize) -> P,
 {
-    fn salted(&self) -> Option<&dyn Salted<Self>> {
-        Some(self)
-    }
-}
-
-impl<P, F> Salted<Self> for Native<P, F>
-where
-    P: Protocol<Command: Clone> + Clone + Eq + Hash + Debug,
-    P::Message: Eq + Hash + Debug,
-    P::Timer: Eq + Hash + Debug,
-    P::Event: Clone + Eq + Hash + Debug,
-    F: Fn(usize) -> P,
-{
     /// A restart has a second outcome if the protocol restores nothing: it keeps its memory.
     fn handle_salted(
         &self,
-        peer: usize,
-        state: Option<&Life<P>>,
+        _: &Self,
+        (peer, state): (usize, Option<&Life<P>>),
         now: Duration,
         event: Event<'_, Self>,
         salt: u32,

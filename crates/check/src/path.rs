@@ -1,11 +1,7 @@
 //! [`Moment`]: one event of a run that the checker found.
 
-use crate::internal::script::Act;
+use crate::internal::script::GlobalEvents;
 use crate::system::{InjectedFault, System};
-
-/// The partition changes and waits in a run, each with the number of events that precede it.
-#[doc(hidden)]
-pub type GlobalEvents = Vec<(usize, Act)>;
 
 /// The events of a run.
 pub(crate) struct Trace<S: System> {
@@ -94,7 +90,7 @@ pub struct Detail {
     pub is_cut_off: bool,
     /// For a lost message, whether a partition dropped it. That is not a separate fault either.
     pub is_partitioned: bool,
-    /// The salt that was passed to `Salted::handle_salted`.
+    /// The salt that was passed to `Hooks::handle_salted`.
     #[doc(hidden)]
     pub salt: u32,
 }

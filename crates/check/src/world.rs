@@ -489,7 +489,7 @@ impl<'s, S: System> World<'s, S> {
         })
     }
 
-    /// Like `step`, but ignores the order of queues. `salt` is for `Salted::handle_salted`.
+    /// Like `step`, but ignores the order of queues. `salt` is for `Hooks::handle_salted`.
     pub(crate) fn unordered_step(
         &mut self,
         row: &Row,
@@ -583,9 +583,9 @@ impl<'s, S: System> World<'s, S> {
         let state = local.state.as_ref();
         let now = local.clock;
         let gaps = &mut Gaps::new();
-        let handle = |now, event: Event<'_, S>, gaps: &mut Gaps| match system.hooks().salted() {
-            Some(salted) => salted.handle_salted(peer, state, now, event, salt, gaps),
-            None => system.handle_with_gaps(peer, state, now, event, gaps),
+        let handle = |now, event: Event<'_, S>, gaps: &mut Gaps| {
+            let hooks = system.hooks();
+            hooks.handle_salted(system, (peer, state), now, event, salt, gaps)
         };
         let outcomes = match call {
             Call::Crash(_) => {

@@ -8,6 +8,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
 use peerglass_archive::WholeFile;
+use peerglass_files::internal::ErrorExt;
 use peerglass_trace::export::ExportError;
 
 use crate::failure::{Code, Failure, While};

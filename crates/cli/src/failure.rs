@@ -3,6 +3,7 @@
 //! The daemon sends its failures to other commands, so the type is that of the library.
 
 pub(crate) use peerglass_files::Error as Failure;
+use peerglass_files::internal::ErrorExt;
 pub(crate) use peerglass_files::internal::{Code, While};
 use peerglass_runs::RunError;
 

@@ -1,5 +1,7 @@
 //! The failure of a command that could not share or store some files.
 
+use peerglass_files::internal::ErrorExt;
+
 use crate::failure::{Code, Failure};
 use crate::output::count;
 

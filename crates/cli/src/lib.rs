@@ -47,13 +47,13 @@ pub mod net;
 #[path = "library/protocol.rs"]
 pub mod protocol;
 
-// The command, which the executable and the Python extension both run.
 #[doc(hidden)]
-pub mod entry;
+pub mod internal;
 
 mod args;
 mod commands;
 mod destination;
+mod entry;
 mod failure;
 mod flags;
 mod help;

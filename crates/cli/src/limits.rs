@@ -4,7 +4,7 @@
 use clap::Args;
 use indicatif::HumanBytes;
 use peerglass_files::Files;
-use peerglass_files::internal::{FilesExt, Quota};
+use peerglass_files::internal::{ErrorExt, FilesExt, Quota};
 use serde_json::Value;
 
 use crate::args::{DataArgs, LimitArgs};

@@ -4,6 +4,7 @@
 use std::future::Future;
 use std::sync::mpsc::{self, SyncSender};
 
+use peerglass_files::internal::ErrorExt;
 use peerglass_node::control::records_path;
 use peerglass_node::http::{Answer, HttpError, Server};
 use peerglass_trace::read::header_from_json;

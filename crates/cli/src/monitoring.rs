@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::ErrorExt;
 use peerglass_node::http::Server;
 use peerglass_node::{Control, Node, Otlp};
 use serde::Serialize;

@@ -12,6 +12,7 @@ use std::panic::{
 use std::process::ExitCode;
 use std::sync::{Mutex, PoisonError};
 
+use peerglass_files::internal::ErrorExt;
 use peerglass_lab::said;
 
 use crate::failure::{Code, Failure};

@@ -4,6 +4,8 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use peerglass_files::internal::ErrorExt;
+
 use crate::failure::{Code, Failure};
 
 pub(crate) fn interrupted() -> Failure {

@@ -19,6 +19,9 @@ use crate::{Cx, Operation, Protocol, Show, Shown, expose};
 pub use self::alarm::Alarm;
 pub use crate::codec::flips::flip_bits;
 
+/// The number of bytes that a stream buffers beyond those in flight.
+pub const SEND_BUFFER: u64 = 512 << 10;
+
 expose! {
     pub trait CxExt<P> for Cx<'_, P>
     where [P: Protocol]

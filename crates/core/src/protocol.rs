@@ -81,10 +81,6 @@ use crate::{Cx, Describe, Saved, Show};
 /// The interval at which drivers report a partly received message ([`Protocol::on_arriving`]).
 pub const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The number of bytes that a stream buffers beyond those in flight.
-#[doc(hidden)]
-pub const SEND_BUFFER: u64 = 512 << 10;
-
 /// A sans-IO state machine that defines how one peer reacts to each input.
 ///
 /// See the [module documentation](self) for the rules that bind implementations and drivers.

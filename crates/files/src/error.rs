@@ -67,8 +67,7 @@ impl Error {
         }
     }
 
-    #[doc(hidden)]
-    pub fn new(
+    pub(crate) fn new(
         code: Code,
         doing: impl Into<String>,
         source: impl Into<Box<dyn StdError + Send + Sync>>,

@@ -157,6 +157,11 @@ expose! {
 
 expose! {
     pub trait ErrorExt for Error {
+        fn new(
+            code: Code,
+            doing: impl Into<String>,
+            source: impl Into<Box<dyn std::error::Error + Send + Sync>>,
+        ) -> Error;
         fn code(&self) -> Code;
         fn in_one_line(&self) -> String;
     }

@@ -2,6 +2,14 @@
 //!
 //! **Unstable.** Anything here can change in any release.
 
+/// The workloads and measures of discovery protocols, for the adapter that runs Python classes.
+pub mod discovery {
+    pub use crate::subjects::discovery::{
+        ANNOUNCE, COPY, FIND, Located, item, measures, routes, unannounced,
+    };
+}
+pub mod stepping;
+
 use std::sync::Arc;
 
 use peerglass_core::{Peer, Protocol, expose};
@@ -14,6 +22,7 @@ pub use crate::hunt::external::hunt_externally;
 pub use crate::network::{set_link_latencies, stream_threshold};
 pub use crate::outcomes::{Outcomes, Receipt, Route};
 pub use crate::scenario::seeded_ties::{is_earlier_case, is_saved_case};
+pub use crate::scenario::short_forms::{expand_fault, expand_short_forms};
 pub use crate::search::counterexample::has_diverged;
 pub use crate::search::external::{DescribedPeer, ExternalInvariants};
 pub use peerglass_sim::internal::ViolationExt;

@@ -46,7 +46,7 @@
 //! | 6 | `load`, [`registry`] | reading a scenario; the list of built-in protocols |
 //! | | [`invariants`], [`hunt`] | invariants, and the search for a run that violates one |
 //! | | [`experiment`], [`to_come`] | variants of a scenario; the metrics that a run will produce |
-//! | | [`plan`], `stepping` | the public types of plans; a run that is advanced event by event |
+//! | | [`plan`] | the public types of plans |
 //! | 5 | [`subject`], `subjects` | protocol adapters: the trait, and SWIM, Raft and others |
 //! | | `subject_adapter`, `hosted` | running a subject with its own workloads, or with files |
 //! | | [`live`], [`search`] | a subject on real peers, and in the model checker |
@@ -94,8 +94,6 @@ pub mod run;
 pub mod runner;
 pub mod scenario;
 pub mod search;
-#[doc(hidden)]
-pub mod stepping;
 pub mod subject;
 mod subject_adapter;
 mod subjects;

@@ -45,14 +45,6 @@ pub use crate::heard::Heard;
 
 pub use crate::interface::Feature;
 
-/// The workloads and measures of discovery protocols, for the adapter that runs Python classes.
-#[doc(hidden)]
-pub mod discovery {
-    pub use crate::subjects::discovery::{
-        ANNOUNCE, COPY, FIND, Located, item, measures, routes, unannounced,
-    };
-}
-
 /// The command type of a subject's protocol.
 pub type Command<S> = <<S as Subject>::Protocol as Protocol>::Command;
 /// The message type of a subject's protocol.

@@ -31,7 +31,7 @@ use peerglass_mail::{Command, Frame, Hint, Mail, Message, Path};
 use peerglass_record::{Cause, Described, DropCause, Journal, Recorder, What};
 use peerglass_store::SavedError;
 use peerglass_wired::Timers;
-use peerglass_wired::runtime::Output;
+use peerglass_wired::internal::Output;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use self::link_monitor::LinkMonitor;

@@ -25,7 +25,7 @@ use peerglass_core::{Cx, Peer, PeerKeys, Protocol, Rng, Saved, Time};
 use peerglass_mail::internal::paging::Rows;
 use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
-use peerglass_wired::runtime::{Batch, Environment, Output, Runtime};
+use peerglass_wired::internal::{Batch, Environment, Output, Runtime};
 
 use self::disk::Disk;
 pub(crate) use self::disk::Policy;

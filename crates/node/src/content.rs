@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use libp2p::PeerId;
-use peerglass_store::download::{DownloadProgress, Finished, PartCheck, Scope};
+use peerglass_store::download::{DownloadProgress, Finished, PartCheck};
+use peerglass_store::internal::Scope;
 use peerglass_store::internal::{DiskStoreExt, DownloadExt, PartCheckExt};
 use peerglass_store::parity::{Code, Protection};
 use peerglass_store::{

@@ -14,7 +14,7 @@ use std::time::Duration;
 use libp2p::PeerId;
 use peerglass_core::{Peer, expose};
 use peerglass_offers::Code;
-use peerglass_store::download::Scope;
+use peerglass_store::internal::Scope;
 use peerglass_store::unixfs::Entry;
 use peerglass_store::{Cid, ImportOptions, StorageError};
 
@@ -23,12 +23,12 @@ use crate::content::{Get, Progress, Shared};
 use crate::error::{FindValueError, GetError, ShareError, Stopped};
 use crate::invitation::Invitation;
 use crate::node::Node;
-use crate::published::Publication;
 use crate::rate::Limit;
 use crate::status::PeerInfo;
 
 pub use crate::content::{Available, Shortfall};
 pub use crate::nat::HostPort;
+pub use crate::published::publication::Publication;
 pub use crate::resolve::Arrival;
 pub use crate::status::Uploads;
 pub use crate::swarm::quic::loopback_addresses;

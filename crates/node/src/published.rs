@@ -6,6 +6,8 @@
 //!
 //! The record is stored in the DHT. Other IPFS implementations can resolve it: `ipfs ls /ipns/ID`.
 
+pub(crate) mod publication;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use peerglass_store::unixfs::Entry;
 use peerglass_store::{Cid, disk, parse_cid};
 use thiserror::Error;
 
+use self::publication::Publication;
 use crate::driver::clock::unix_time;
 use crate::error::{AskError, FindValueError, FindValueErrorKind, GetError, ShareError, Stopped};
 use crate::findable;
@@ -63,17 +66,6 @@ pub enum PublishError {
     /// The node has stopped.
     #[error(transparent)]
     Stopped(#[from] Stopped),
-}
-
-/// A signed statement of what a peer publishes.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Publication {
-    /// The directory of the published shares.
-    pub folder: Cid,
-    /// The sequence number and the expiry in Unix nanoseconds, by which IPNS orders records.
-    pub version: (u64, u64),
 }
 
 impl Node {

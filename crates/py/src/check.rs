@@ -32,7 +32,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use peerglass_check::hunt::{hunt, recheck};
+use peerglass_check::hunt::hunt;
+use peerglass_check::internal::recheck;
 use peerglass_check::path::What;
 use peerglass_check::search::{Aborted, Exploration, Invariant};
 use peerglass_check::{Gap, Model, Moment, View, explore_under};

@@ -21,7 +21,7 @@ pub(crate) fn run_command(
     restart: Vec<OsString>,
     extension: PathBuf,
 ) -> u8 {
-    let main = || peerglass::entry::main_in_python(arguments, python, restart, extension);
+    let main = || peerglass::internal::main_in_python(arguments, python, restart, extension);
     let ended = py.detach(|| catch_unwind(main));
     // A Rust executable flushes standard output when it exits, and ignores errors too.
     let _ = io::stdout().flush();

@@ -11,7 +11,7 @@
 use std::collections::HashSet;
 
 use peerglass_core::Peer as Handle;
-use peerglass_lab::subject::discovery::{self, ANNOUNCE, FIND, Located};
+use peerglass_lab::internal::discovery::{self, ANNOUNCE, FIND, Located};
 use peerglass_lab::subject::{Ask, Seen};
 use peerglass_lab::summary::Measure;
 use pyo3::IntoPyObjectExt;

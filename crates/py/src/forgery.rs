@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use peerglass_core::{Describe, Key, Peer, PeerKeys, Rng};
+use peerglass_lab::internal::stepping::{Messages, Response};
 use peerglass_lab::scenario::Behaviour;
-use peerglass_lab::stepping::{Messages, Response};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::PyBytes;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use peerglass_core::{Key, Peer, Time};
 use peerglass_lab::internal::Receipt;
+use peerglass_lab::internal::stepping::{Call, Messages, Reply, Sharing};
 use peerglass_lab::scenario::Behaviour;
-use peerglass_lab::stepping::{Call, Messages, Reply, Sharing};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;

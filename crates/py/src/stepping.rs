@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use peerglass_core::{Fields, Peer as Handle, Time};
-use peerglass_lab::stepping::{AnyCodec, Controls, InjectError, stepped};
+use peerglass_lab::internal::stepping::{AnyCodec, Controls, InjectError, stepped};
 use peerglass_lab::subject::Heard;
 use peerglass_runner::internal::ViolationRecord;
 use peerglass_sim::Violation;

@@ -9,6 +9,7 @@ use crate::recorder::Recorder;
 use crate::totals::{MessageKind, Totals};
 
 pub use crate::frame_log::{Detail, FrameLog};
+pub use crate::json::template::Template;
 pub use crate::operation_times::OperationTimes;
 pub use crate::reserved::*;
 

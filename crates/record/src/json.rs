@@ -31,11 +31,9 @@ use peerglass_core::Fields;
 use crate::columns::{Columns, Contents};
 use crate::{Capture, Record, Recorder, Row, RunHeader};
 
-mod template;
+pub(crate) mod template;
 mod values;
 
-#[doc(hidden)]
-pub use template::Template;
 pub(crate) use values::put_hex;
 pub use values::{EXACT, put_number, put_text, put_value};
 

@@ -28,8 +28,8 @@ use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::Arc;
 
-use peerglass_archive::computed::{Segment, Source};
 use peerglass_archive::internal::RunExt;
+use peerglass_archive::internal::{Segment, Source};
 use peerglass_archive::{Recording, Run};
 use peerglass_core::{Peer, Time};
 use peerglass_lab::internal::Outcomes;

@@ -19,8 +19,8 @@ use std::time::Duration;
 
 use peerglass_archive::Recorded;
 use peerglass_core::Time;
+use peerglass_lab::internal::stepping::Controls;
 use peerglass_lab::runner::Runner;
-use peerglass_lab::stepping::Controls;
 use peerglass_lab::units::Span;
 use peerglass_lab::{Scenario, Violation};
 use peerglass_record::{Capture, Record, Recorder};

@@ -5,6 +5,10 @@ use peerglass_transfer::Want;
 
 use crate::stack::Stack;
 
+/// The maximum number of other downloaders of a share that a peer learns in one peer exchange.
+/// About as many others learn of that peer.
+pub const INTRODUCTIONS: usize = 12;
+
 expose! {
     pub trait StackExt for Stack {
         fn on_asked_by_driver(&mut self, wants: &[Want], cx: &mut Cx<'_, Stack>);

@@ -61,8 +61,3 @@ use peerglass_store::Cid;
 pub fn provider_name(cid: &Cid) -> Option<Name> {
     Name::new(&cid.hash().to_bytes())
 }
-
-/// The maximum number of other downloaders of a share that a peer learns in one peer exchange.
-/// About as many others learn of that peer.
-#[doc(hidden)]
-pub const INTRODUCTIONS: usize = 12;

@@ -11,14 +11,16 @@ use peerglass_core::{Peer, Show, expose};
 use crate::filter::Ranges;
 use crate::replay::{Frame, Replay, ReplayError};
 use crate::topology::Topology;
-use crate::topology::draw::{Drawing, Edge};
+use crate::topology::draw::Drawing;
 use crate::walk::Walk;
 
+pub use crate::partial::{PARTIAL, selection as partial_selection};
 pub use crate::replay::build::logged::{horizon, is_key_record};
 pub use crate::replay::history::Bar;
 pub use crate::replay::html::player_source;
 pub use crate::replay::logged::LoggedReplay;
 pub use crate::replay::tables::PARTIAL_RUN;
+pub use crate::topology::edge::Edge;
 pub use peerglass_record::internal::*;
 
 /// A filter for the records that give a [`Topology`] its roles, whose contents are needed.

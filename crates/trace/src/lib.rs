@@ -56,8 +56,7 @@ pub mod internal;
 pub mod merge;
 pub mod outline;
 pub mod pairs;
-#[doc(hidden)]
-pub mod partial;
+mod partial;
 pub mod quantiles;
 mod released;
 pub mod replay;

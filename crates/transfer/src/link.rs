@@ -13,7 +13,8 @@ use core::time::Duration;
 use std::collections::VecDeque;
 
 use peerglass_core::internal::Alarm;
-use peerglass_core::protocol::{PROGRESS_INTERVAL, SEND_BUFFER};
+use peerglass_core::internal::SEND_BUFFER;
+use peerglass_core::protocol::PROGRESS_INTERVAL;
 use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 use smallvec::SmallVec;

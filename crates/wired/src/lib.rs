@@ -27,10 +27,10 @@
 //! | [`world`] | [`World`], and what it is asked to record ([`Note`]) |
 //! | [`timers`] | [`Timers`], the timer queue |
 
-pub mod peer;
-// Shared by the drivers of this workspace; not part of the stable API.
 #[doc(hidden)]
-pub mod runtime;
+pub mod internal;
+pub mod peer;
+mod runtime;
 pub mod timers;
 pub mod world;
 

@@ -34,7 +34,7 @@ const LEVELS: [(&str, &[&str]); 4] = [
             "forgery memory network planner threads",
             "adapter check checkpoints fault_scheduler files heard repeat run runner",
             "hosted live search subject subject_adapter subjects",
-            "experiment hunt internal invariants load plan registry released stepping to_come",
+            "experiment hunt internal invariants load plan registry released to_come",
         ],
     ),
     (

@@ -60,25 +60,19 @@ pub trait Hooks<S: System + ?Sized> {
         None
     }
 
-    /// Returns the system itself, if its handlers can draw random numbers.
-    fn salted(&self) -> Option<&dyn Salted<S>> {
-        None
-    }
-}
-
-/// A system whose handlers can run again with other random numbers.
-pub trait Salted<S: System + ?Sized> {
-    /// Does the same as [`System::handle_with_gaps`]. If that reports
+    /// Calls [`System::handle_with_gaps`] of `system`, whose hooks these are. If that reports
     /// [`Gap::Random`](crate::Gap::Random), each nonzero `salt` gives different random numbers.
     fn handle_salted(
         &self,
-        peer: usize,
-        state: Option<&S::State>,
+        system: &S,
+        (peer, state): (usize, Option<&S::State>),
         now: Duration,
         event: Event<'_, S>,
-        salt: u32,
+        _salt: u32,
         gaps: &mut Gaps,
-    ) -> Result<Vec<Outcome<S>>, S::Error>;
+    ) -> Result<Vec<Outcome<S>>, S::Error> {
+        system.handle_with_gaps(peer, state, now, event, gaps)
+    }
 }
 
 /// The hooks of a system that needs none.

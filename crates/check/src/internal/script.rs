@@ -10,6 +10,9 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::partition::Partition;
 
+/// The partition changes and waits in a run, each with the number of events that precede it.
+pub type GlobalEvents = Vec<(usize, Act)>;
+
 /// One event of a script.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

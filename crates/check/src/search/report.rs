@@ -5,7 +5,8 @@ use core::time::Duration;
 
 use crate::gap::{Gap, Gaps};
 use crate::internal::script::Cue;
-use crate::path::{Detail, GlobalEvents, Moment, Trace};
+use crate::internal::script::GlobalEvents;
+use crate::path::{Detail, Moment, Trace};
 use crate::system::{InjectedFault, System};
 use crate::world::Action;
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 
 use peerglass_archive::WholeFile;
+use peerglass_files::internal::ErrorExt;
 use peerglass_lab::experiment::{Comparison, Experiment, Options, Origin, Row, Shard};
 use peerglass_lab::memory::{self, MemoryError};
 use peerglass_runs::Rows;

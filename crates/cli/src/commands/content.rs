@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{FilesExt, PIPED, Piped};
+use peerglass_files::internal::{ErrorExt, FilesExt, PIPED, Piped};
 use peerglass_files::{Files, GetOptions};
 use peerglass_store::download::Reason;
 

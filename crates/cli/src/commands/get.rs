@@ -13,7 +13,7 @@ use peerglass_core::internal::pasted;
 use peerglass_core::internal::text_input::Decoder;
 use peerglass_core::plain::{lines, one_line};
 use peerglass_files::internal::{
-    Accept, Delivery, FilesExt, GetOptionsExt, Query, Seeding, read_text,
+    Accept, Delivery, ErrorExt, FilesExt, GetOptionsExt, Query, Seeding, read_text,
 };
 use peerglass_files::{Fetched, GetOptions, Offer, SharedFile};
 use peerglass_node::ticket::{Ticket, TicketError};

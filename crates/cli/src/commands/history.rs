@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
+use peerglass_files::internal::ErrorExt;
 use peerglass_history::{
     Anomaly, Checker, Consistency, DEFAULT_STEPS, Datatype, Operation, Outcome, Value, Verdict,
 };

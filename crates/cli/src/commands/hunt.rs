@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use peerglass_archive::WholeFile;
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::ErrorExt;
 use peerglass_lab::hunt::{
     Case, Drawing, FaultKind, Found, Hunt, HuntError, Outcome, Shrunk, Tally, Watcher,
 };

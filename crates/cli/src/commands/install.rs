@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Command};
 use clap_complete::Shell;
 use peerglass_core::plain::is_obeyed;
+use peerglass_files::internal::ErrorExt;
 use serde_json::json;
 
 use crate::failure::{Code, Failure, While};

@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
+use peerglass_files::internal::ErrorExt;
 use peerglass_maelstrom::{
     Challenge, Concurrency, Consistency, Error, LatencyDistribution, Nemesis, Reaper, Report, Test,
     Topology, Verdict, Workload,

@@ -10,6 +10,7 @@ use std::pin::pin;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::ErrorExt;
 use peerglass_lab::units::Span;
 use peerglass_net::mix::{
     self, Authority, ErrorKind, MixError, Node, NodeStatus, Problem, PublicKey, Role, Traffic,

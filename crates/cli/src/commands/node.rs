@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::{FilesExt, Purpose};
+use peerglass_files::internal::{ErrorExt, FilesExt, Purpose};
 use peerglass_files::{Network, Options};
 use peerglass_node::Multiaddr;
 use peerglass_node::internal::HostPort;

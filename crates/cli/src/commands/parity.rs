@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use indicatif::HumanBytes;
 use peerglass_core::plain::one_line;
 use peerglass_files::Share;
-use peerglass_files::internal::Protected;
+use peerglass_files::internal::{ErrorExt, Protected};
 use peerglass_store::parity::Code;
 
 use crate::args::Parity;

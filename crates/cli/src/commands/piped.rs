@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
-use peerglass_files::internal::{Piped, read_text};
+use peerglass_files::internal::{ErrorExt, Piped, read_text};
 
 use crate::failure::{Code, Failure, While};
 use crate::output::Raw;

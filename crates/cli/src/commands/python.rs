@@ -6,6 +6,7 @@ use std::process::{Command, ExitCode};
 
 use clap::Args;
 use clap::error::{ContextKind, ErrorKind};
+use peerglass_files::internal::ErrorExt;
 
 use crate::failure::{Code, Failure, While};
 use crate::invocation;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, value_parser};
 use peerglass_core::plain::one_line;
-use peerglass_files::internal::FilesExt;
+use peerglass_files::internal::{ErrorExt, FilesExt};
 use peerglass_files::{Repair, RepairSource, RepairState};
 
 use crate::args::NodeArgs;

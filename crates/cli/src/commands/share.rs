@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use peerglass_core::plain::one_line;
 use peerglass_files::internal::{
-    self, FilesExt, Piped, Plan, Purpose, Server, Snapshot, Step, Watch,
+    self, ErrorExt, FilesExt, Piped, Plan, Purpose, Server, Snapshot, Step, Watch,
 };
 use peerglass_files::{Files, Hash, Share, ShareOptions};
 use peerglass_node::Node;

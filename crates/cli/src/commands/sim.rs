@@ -4,6 +4,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::ErrorExt;
 use peerglass_lab::internal::{is_earlier_case, source_text};
 use peerglass_lab::invariants::InvariantName;
 use peerglass_lab::scenario::ProtocolSpec;

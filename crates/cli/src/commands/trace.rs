@@ -4,6 +4,7 @@ mod terms;
 
 use peerglass_archive::{OperationAt, Recorded};
 use peerglass_core::plain::one_line;
+use peerglass_files::internal::ErrorExt;
 use peerglass_trace::{Outline, Walk, export};
 use serde::Serialize;
 

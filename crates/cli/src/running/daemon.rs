@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use peerglass_files::Files;
-use peerglass_files::internal::{Daemon, FilesExt};
+use peerglass_files::internal::{Daemon, ErrorExt, FilesExt};
 use peerglass_store::{DiskStore, OpenError, make_directory, private};
 
 use super::Nodes;

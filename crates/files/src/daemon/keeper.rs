@@ -19,7 +19,7 @@ use std::time::Duration;
 use peerglass_core::internal::backoff;
 use peerglass_core::plain::one_line;
 use peerglass_node::internal::NodeExt;
-use peerglass_node::published::Publication;
+use peerglass_node::internal::Publication;
 use peerglass_node::reports::Claim;
 use peerglass_node::{Network, PeerInfo, Ticket, comparable};
 use peerglass_store::disk::FINDABLE;

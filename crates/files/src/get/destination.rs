@@ -16,7 +16,8 @@ use std::time::SystemTime;
 
 use peerglass_node::internal::{Arrival, Available, NodeExt, Shortfall};
 use peerglass_node::{Get, GetError, Node};
-use peerglass_store::download::{LeftOut, Reason, Scope};
+use peerglass_store::download::{LeftOut, Reason};
+use peerglass_store::internal::Scope;
 use peerglass_store::internal::under;
 use peerglass_store::update::{
     Bin, Hashed, Mark, Origin, Record, Records, Spare, Tree, Update, UpdateError,

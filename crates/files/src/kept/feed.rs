@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use peerglass_core::internal::backoff;
 use peerglass_node::internal::NodeExt;
-use peerglass_node::published::Publication;
+use peerglass_node::internal::Publication;
 use peerglass_node::reports::PeerId;
 use peerglass_node::{Network, Node, Notice, PeerInfo};
 use tokio::sync::broadcast::error::RecvError;

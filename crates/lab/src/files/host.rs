@@ -11,7 +11,8 @@ use std::sync::{Arc, OnceLock};
 use peerglass_core::{Peer, Show, Time};
 use peerglass_sim::internal::HostCxExt;
 use peerglass_sim::{Disk, Host, HostCx};
-use peerglass_stack::{Command, Event, INTRODUCTIONS, Stack, Tag};
+use peerglass_stack::internal::INTRODUCTIONS;
+use peerglass_stack::{Command, Event, Stack, Tag};
 use peerglass_store::{Cid, Dag, Local, Shape};
 use peerglass_transfer::{FetchError, FetchSummary};
 

@@ -23,8 +23,6 @@ use crate::scenario::{
 };
 use zipf::Zipf;
 
-#[doc(hidden)]
-pub use crate::interface::{Reply, Request, Requested};
 pub use values::{Get, Put};
 
 /// The plan of a file-sharing run: all joins, commands and faults.

@@ -1,4 +1,4 @@
-//! [`Controls`]: advances, inspects and changes a run of any protocol ([`crate::stepping`]).
+//! [`Controls`]: advances, inspects and changes a run of any protocol ([`crate::internal::stepping`]).
 
 use std::any::Any;
 use std::sync::Arc;
@@ -96,7 +96,7 @@ pub trait Controls {
     fn add_peer(&mut self) -> Result<(), InjectError>;
 
     /// Makes a request of `peer` now, and returns its tag. The run must be
-    /// [`stepped`](crate::stepping::stepped).
+    /// [`stepped`](crate::internal::stepping::stepped).
     ///
     /// # Errors
     /// Fails if the peer is down or shares no files, or the request is invalid.

@@ -61,8 +61,7 @@ mod resume;
 #[cfg(test)]
 pub(crate) mod samples;
 pub(crate) mod seeded_ties;
-#[doc(hidden)]
-pub mod short_forms;
+pub(crate) mod short_forms;
 #[cfg(test)]
 mod tests;
 mod transport;

@@ -13,7 +13,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 use std::time::Duration;
 
-use peerglass_check::internal::{Hooks, Salted};
+use peerglass_check::internal::Hooks;
 use peerglass_check::native::{ReadsClock, dice};
 use peerglass_check::{Event, Gap, Gaps, Outcome, System};
 use peerglass_core::{Describe, Fields, Peer};
@@ -148,7 +148,7 @@ impl System for Histories {
         now: Duration,
         event: Event<'_, Self>,
     ) -> Result<Vec<Outcome<Self>>, ReadsClock> {
-        self.handle_salted(peer, state, now, event, 0, &mut Gaps::new())
+        self.handle_salted(self, (peer, state), now, event, 0, &mut Gaps::new())
     }
 
     fn handles_unreachable(&self) -> bool {
@@ -176,11 +176,11 @@ impl System for Histories {
     }
 }
 
-impl Salted<Self> for Histories {
+impl Hooks<Self> for Histories {
     fn handle_salted(
         &self,
-        peer: usize,
-        state: Option<&History>,
+        _: &Self,
+        (peer, state): (usize, Option<&History>),
         now: Duration,
         event: Event<'_, Self>,
         salt: u32,
@@ -201,12 +201,6 @@ impl Salted<Self> for Histories {
         };
         let call = |input| self.call((peer, state), now, seed, input, gaps);
         inputs.into_iter().map(call).collect()
-    }
-}
-
-impl Hooks<Self> for Histories {
-    fn salted(&self) -> Option<&dyn Salted<Self>> {
-        Some(self)
     }
 
     fn has_comparable_states(&self) -> bool {

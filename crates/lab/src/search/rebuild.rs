@@ -8,6 +8,7 @@ use std::iter::successors;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use peerglass_check::internal::Handler;
 use peerglass_check::internal::{InputExt, LifeExt};
 use peerglass_check::native::{self, Life, Place};
 use peerglass_check::{Gaps, Outcome};
@@ -105,10 +106,10 @@ impl<S: Subject> Rebuilder<S> {
             now: Time::ZERO + call.now,
             dice: call.seed,
         };
-        let handle = |input: native::Input<S::Protocol>| -> native::Handler<'_, S::Protocol> {
+        let handle = |input: native::Input<S::Protocol>| -> Handler<'_, S::Protocol> {
             Box::new(|protocol, disk, cx| input.apply(protocol, disk, cx))
         };
-        let handler: native::Handler<'_, S::Protocol> = match &call.input {
+        let handler: Handler<'_, S::Protocol> = match &call.input {
             Input::Crash => {
                 let restored = life.restored(&place);
                 let replaced = restored.map(|protocol| life.protocol = protocol);

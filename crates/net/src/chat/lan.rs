@@ -34,7 +34,7 @@ use peerglass_chat::{Arrived, Chat, Command, Config, Event, Message, Picture, Po
 use peerglass_core::{Cx, Peer, Protocol, Saved, Time, Told};
 use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
-use peerglass_wired::runtime::Output;
+use peerglass_wired::internal::Output;
 use thiserror::Error;
 
 use self::echo::Echo;

@@ -13,7 +13,7 @@ use std::time::Duration;
 use peerglass_mail::endpoint::{self, Endpoint};
 use peerglass_mail::internal::MailExt;
 use peerglass_mail::{Event, Mail, State};
-use peerglass_wired::runtime::Output;
+use peerglass_wired::internal::Output;
 
 use crate::host::Policy;
 

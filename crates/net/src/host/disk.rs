@@ -14,7 +14,7 @@ use peerglass_mail::internal::paging::Rows;
 use peerglass_node::blocking;
 use peerglass_store::internal::SavedFileExt;
 use peerglass_store::{SavedError, SavedFile};
-use peerglass_wired::runtime::Output;
+use peerglass_wired::internal::Output;
 
 /// The number of queued rows from which outputs wait even for saves that may lag, to bound memory
 /// and stalls.

@@ -24,7 +24,7 @@ use peerglass_mesh::{Command, Config, Event, Mesh};
 use peerglass_node::blocking;
 use peerglass_record::Cause;
 use peerglass_store::{SavedError, SavedFile};
-use peerglass_wired::runtime::Output;
+use peerglass_wired::internal::Output;
 
 use super::MeshError;
 use super::links::Links;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use peerglass_core::{Cx, Peer, Protocol};
 use peerglass_mix::{Command, Config, Event, Identity, Loopix, Role, SecretRng};
 use peerglass_record::Cause;
-use peerglass_wired::runtime::Output;
+use peerglass_wired::internal::Output;
 use tokio::net::TcpListener;
 
 use super::MixError;

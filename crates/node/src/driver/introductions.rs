@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use libp2p::PeerId;
 use peerglass_core::{Peer, Time};
-use peerglass_stack::{INTRODUCTIONS, Tag};
+use peerglass_stack::Tag;
+use peerglass_stack::internal::INTRODUCTIONS;
 use peerglass_store::Cid;
 use peerglass_transfer::Message;
 use tokio::task::AbortHandle;

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
+use peerglass_check::internal::Hooks;
 use peerglass_check::internal::audit::{Auditor, Invocation};
-use peerglass_check::internal::{Hooks, Salted};
 use peerglass_check::path::{Detail, What};
 use peerglass_check::{Event, Gap, Gaps, Moment, Outcome, System, View};
 use peerglass_core::Rng;
@@ -521,7 +521,7 @@ impl System for ClassSystem {
         event: Event<'_, Self>,
         gaps: &mut Gaps,
     ) -> PyResult<Vec<Outcome<Self>>> {
-        self.handle_salted(peer, state, now, event, 0, gaps)
+        self.handle_salted(self, (peer, state), now, event, 0, gaps)
     }
 
     fn is_streamed(&self, message: &Sent) -> bool {
@@ -594,11 +594,11 @@ impl System for ClassSystem {
     }
 }
 
-impl Salted<Self> for ClassSystem {
+impl Hooks<Self> for ClassSystem {
     fn handle_salted(
         &self,
-        peer: usize,
-        state: Option<&Data>,
+        _: &Self,
+        (peer, state): (usize, Option<&Data>),
         now: Duration,
         event: Event<'_, Self>,
         salt: u32,
@@ -606,12 +606,6 @@ impl Salted<Self> for ClassSystem {
     ) -> PyResult<Vec<Outcome<Self>>> {
         let call = Call::new(peer, state, now, Input::Event(event), gaps);
         self.call(&Call { salt, ..call })
-    }
-}
-
-impl Hooks<Self> for ClassSystem {
-    fn salted(&self) -> Option<&dyn Salted<Self>> {
-        Some(self)
     }
 
     fn check_answers(

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use peerglass_check::hunt::{Hunt, Recorded};
+use peerglass_check::hunt::Hunt;
+use peerglass_check::internal::Recorded;
 use peerglass_check::internal::script::Cue;
 use peerglass_check::search::Injected;
 use peerglass_check::{InjectedFault, Limits, Model};

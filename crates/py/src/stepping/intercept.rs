@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use peerglass_core::Time;
-use peerglass_lab::stepping::{self, AnyCodec, Interceptor, Verdict};
+use peerglass_lab::internal::stepping::{self, AnyCodec, Interceptor, Verdict};
 use peerglass_sim::LinkFault;
 use pyo3::prelude::*;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Fields, Peer as Handle, Value};
-use peerglass_lab::stepping::{self, AnyCodec};
+use peerglass_lab::internal::stepping::{self, AnyCodec};
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict};

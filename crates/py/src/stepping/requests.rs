@@ -1,6 +1,6 @@
 //! Requests of file sharing and their results, as Python passes and gets them.
 
-use peerglass_lab::stepping::{InjectError, Reply, Request};
+use peerglass_lab::internal::stepping::{InjectError, Reply, Request};
 use peerglass_lab::units::Size;
 use pyo3::IntoPyObjectExt;
 use pyo3::prelude::*;

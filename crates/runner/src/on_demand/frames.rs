@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use peerglass_archive::Run;
-use peerglass_archive::computed::{Segment, Source};
 use peerglass_archive::internal::RunExt;
+use peerglass_archive::internal::{Segment, Source};
 use peerglass_record::internal::FrameLog;
 use peerglass_record::{Focus, Record, Recorder};
 use peerglass_trace::internal::{LoggedReplay, horizon};

@@ -5,7 +5,7 @@ use std::io;
 use peerglass_core::{Peer, Time};
 use peerglass_record::{Capture, Record, Recorder, View, What};
 use peerglass_trace::filter::Look;
-use peerglass_trace::partial::PARTIAL;
+use peerglass_trace::internal::PARTIAL;
 
 use super::Phases;
 use super::state::{State, is_state};

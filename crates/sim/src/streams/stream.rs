@@ -7,7 +7,8 @@
 use core::time::Duration;
 use std::collections::VecDeque;
 
-use peerglass_core::protocol::{PROGRESS_INTERVAL, SEND_BUFFER};
+use peerglass_core::internal::SEND_BUFFER;
+use peerglass_core::protocol::PROGRESS_INTERVAL;
 use peerglass_core::{Peer, Rng, Time};
 use peerglass_record::DropCause;
 

@@ -51,13 +51,12 @@ mod part;
 mod part_check;
 mod place;
 pub(crate) mod plan;
+pub(crate) mod scope;
 mod single_block;
 mod stale;
 mod watch;
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
@@ -66,7 +65,6 @@ use bytes::Bytes;
 use crate::cid::{RAW, inline_data};
 use crate::disk::index::Op;
 use crate::disk::{Root, RootKind};
-use crate::displace::Bin;
 use crate::hash::{Block, supported, verify};
 use crate::platform::names::is_storable;
 use crate::platform::read_exact_at;
@@ -84,7 +82,8 @@ pub(crate) use names::{ListingCache, canonical, is_same_entry, part_path};
 use open_file::OpenFile;
 use output::Output;
 pub use part_check::PartCheck;
-use plan::{Extent, Plan, Role, Selection};
+use plan::{Extent, Plan, Role};
+use scope::Scope;
 
 /// Maximum number of a block's positions that are checked for an earlier run's bytes.
 const MAX_LEFTOVER_POSITIONS: usize = 4;
@@ -115,28 +114,6 @@ pub struct Finished {
     /// Entries that could not be reproduced as they were shared, sorted by path. The download is
     /// complete if this is empty; a new attempt retries them.
     pub left_out: Vec<LeftOut>,
-}
-
-/// Options that select the entries of a download and add a source of blocks.
-#[doc(hidden)]
-#[derive(Clone, Default)]
-pub struct Scope {
-    /// The entries to write. Default: all.
-    pub only: Option<Arc<Selection>>,
-    /// An extra local source of verified blocks, which then need not be fetched.
-    pub spare: Option<Arc<dyn BlockSource + RefUnwindSafe>>,
-    /// Whether a directory at the output may get more entries, whatever it holds.
-    pub may_add: bool,
-    /// Whether overwriting applies only to the `.part` of another download.
-    pub keeps_output: bool,
-    /// The bin of a copy that the output is in. Default: the output's own.
-    pub bin: Option<Bin>,
-}
-
-impl fmt::Debug for Scope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Scope").finish_non_exhaustive()
-    }
 }
 
 /// A download into a file or directory. See the module documentation.

@@ -16,7 +16,8 @@ use peerglass_core::Peer;
 use peerglass_record::line::Shortened;
 
 use super::Link;
-use super::draw::{Drawing, Edge};
+use super::draw::Drawing;
+use super::edge::Edge;
 use crate::colours;
 
 /// Above this number of nodes, `dot` would take minutes.

@@ -21,6 +21,7 @@ use std::io::{self, Write};
 use peerglass_core::internal::escape;
 use peerglass_core::{Key, Peer, Time};
 
+use super::edge::Edge;
 use super::{Change, Link, Topology, Traffic};
 use crate::RunHeader;
 use crate::json::put_text;
@@ -35,20 +36,6 @@ pub struct Drawing<'a> {
     pub key: Option<&'a dyn Fn(Peer) -> Key>,
     /// The betweenness centrality of each peer, if it was computed.
     pub betweenness: Option<&'a BTreeMap<Peer, f64>>,
-}
-
-/// A link, as all formats describe it.
-#[doc(hidden)]
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Edge {
-    pub kind: Link,
-    pub from: Peer,
-    pub to: Peer,
-    pub since: Time,
-    pub traffic: Traffic,
-    /// The number of blocks, for a transfer.
-    pub blocks: u64,
 }
 
 impl Link {

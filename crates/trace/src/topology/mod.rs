@@ -44,6 +44,7 @@
 mod blocks;
 mod dot;
 pub mod draw;
+pub(crate) mod edge;
 pub mod graph;
 pub mod measures;
 pub mod partition;

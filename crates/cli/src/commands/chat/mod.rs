@@ -35,6 +35,7 @@ use std::time::Duration;
 
 use peerglass_chat::user::flaw_of_name;
 use peerglass_chat::{Command, Config, Event, Posts};
+use peerglass_files::internal::ErrorExt;
 use peerglass_net::chat::{Lan, MeshChat, Notice, Options};
 use peerglass_net::internal::SettingsExt;
 use tokio::time::{Instant, timeout_at};

@@ -6,6 +6,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use peerglass_archive::WholeFile;
+use peerglass_files::internal::ErrorExt;
 
 use crate::failure::{Code, Failure, While};
 use crate::output::name;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use peerglass_archive::WholeFile;
+use peerglass_files::internal::ErrorExt;
 use peerglass_lab::{Findings, Scenario};
 use peerglass_runs::{Options, Outcome};
 use peerglass_trace::Capture;

@@ -6,6 +6,7 @@ use std::io::{BufWriter, Read};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use peerglass_files::internal::ErrorExt;
 use peerglass_lab::summary::{MessageSummary, messages};
 use peerglass_node::internal::NodeExt;
 use peerglass_node::options::BoxedRecorder;

@@ -1,6 +1,7 @@
 //! The causes and effects of a record.
 
 use peerglass_archive::OperationAt;
+use peerglass_files::internal::ErrorExt;
 use peerglass_trace::follow::{self, End, Follow, Until};
 use peerglass_trace::{Row, Walk};
 

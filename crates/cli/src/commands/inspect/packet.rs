@@ -9,6 +9,7 @@ use std::ops::Range;
 use peerglass_core::codec::{Codec, SimulatedPeers};
 use peerglass_core::layout::{Format, Holding, Kind, Name, Part, own, parts};
 use peerglass_core::wire::take_varint;
+use peerglass_files::internal::ErrorExt;
 use peerglass_offers::{handover, listing};
 use peerglass_store::Cid;
 use peerglass_trace::Row;

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Time;
+use peerglass_files::internal::ErrorExt;
 use peerglass_trace::export::ExportError;
 use peerglass_trace::internal::PARTIAL_RUN;
 use peerglass_trace::replay::{Cursor, Replay, ReplayError, Selection};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use peerglass_files::TransferState;
-use peerglass_files::internal::{Snapshot, Watch};
+use peerglass_files::internal::{ErrorExt, Snapshot, Watch};
 
 use super::receivers::Receivers;
 use crate::failure::{Code, Failure};

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use peerglass_core::{Key, KeySeed, Peer, Time};
+use peerglass_files::internal::ErrorExt;
 use peerglass_trace::Source;
 use peerglass_trace::export::ExportError;
 use peerglass_trace::internal::TopologyExt;

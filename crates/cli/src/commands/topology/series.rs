@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Time;
+use peerglass_files::internal::ErrorExt;
 use peerglass_trace::topology::Topology;
 use peerglass_trace::topology::measures::Measured;
 use serde::Serialize;

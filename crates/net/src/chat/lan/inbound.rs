@@ -3,6 +3,7 @@
 use std::io;
 
 use peerglass_chat::Message;
+use peerglass_chat::internal::ChatExt;
 use peerglass_chat::lines::Oddity;
 use peerglass_mail::{Card, PublicKey};
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use peerglass_chat::Event;
+use peerglass_chat::internal::ChatExt;
 use peerglass_chat::remote::Request;
 use peerglass_core::Peer;
 use peerglass_mail::Strangers;

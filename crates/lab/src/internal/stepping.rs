@@ -12,7 +12,7 @@
 //! ```
 //!
 //! An injected table is appended to the run's scenario and checked with it, so it means what it
-//! would mean in the file. This is the interface of the Python package, and not a stable one.
+//! would mean in the file.
 
 use crate::Scenario;
 
