@@ -125,6 +125,8 @@ def talk(home: Path) -> None:
     said = bob.wait("said", text="hi: are you there?")
     assert said["from"] == "alice" and said["signed"] and said["sealed"], said
     alice.wait("delivery", to="bob", state="delivered")
+    second = subprocess.run(bob.process.args, input="", capture_output=True, text=True, timeout=60)
+    assert second.returncode == 1 and "another --name" in second.stdout + second.stderr, second
     bob.type("yes, and alone")
     alice.wait("said", text="yes, and alone")
     bob.quit()

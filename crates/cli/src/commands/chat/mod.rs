@@ -36,8 +36,10 @@ use std::time::Duration;
 use peerglass_chat::user::flaw_of_name;
 use peerglass_chat::{Command, Config, Event, Posts};
 use peerglass_files::internal::ErrorExt;
-use peerglass_net::chat::{Lan, MeshChat, Notice, Options};
+use peerglass_net::chat::{Lan, MeshChat, NetError, Notice, Options};
 use peerglass_net::internal::SettingsExt;
+use peerglass_net::mesh::MeshError;
+use peerglass_store::SavedError;
 use tokio::time::{Instant, timeout_at};
 
 use self::conversation::Conversation;
@@ -148,7 +150,10 @@ fn start_lan(
         false => Lan::start(options),
     };
     let doing = || format!("start the chat of {name}");
-    let mut lan = lan.while_doing(doing)?;
+    let mut lan = match lan {
+        Err(NetError::Disk(SavedError::InUse(_))) => return Err(already_running(doing())),
+        lan => lan.while_doing(doing)?,
+    };
     let posts = match args.posts {
         args::Posts::Everyone => Posts::Everyone,
         args::Posts::Followers => Posts::Followers,
@@ -162,9 +167,18 @@ async fn start_mesh(
     file: Option<&Path>,
     name: &str,
 ) -> Result<Messenger, Failure> {
-    let mesh = MeshChat::open(args.adapter.as_deref(), file, name).await;
-    let mesh = mesh.while_doing(|| "join the Bluetooth mesh".to_owned())?;
-    Ok(Messenger::Mesh(Box::new(mesh)))
+    let doing = || "join the Bluetooth mesh".to_owned();
+    match MeshChat::open(args.adapter.as_deref(), file, name).await {
+        Err(MeshError::Disk(SavedError::InUse(_))) => Err(already_running(doing())),
+        mesh => Ok(Messenger::Mesh(Box::new(mesh.while_doing(doing)?))),
+    }
+}
+
+/// The library's message names a database and advises another path, which a chat's user cannot set.
+fn already_running(doing: String) -> Failure {
+    let why = "a chat with this name is already running: use that one, or start this one with \
+               another --name";
+    Failure::new(Code::Failed, doing, why)
 }
 
 /// Returns the user's login name.
