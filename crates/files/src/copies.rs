@@ -7,12 +7,12 @@ use std::time::SystemTime;
 
 use peerglass_store::disk::{QuotaError, Root};
 use peerglass_store::export::{Found, look, resolve};
-use peerglass_store::update::{Bin, Records};
+use peerglass_store::update::{Bin, Mark, Records};
 use peerglass_store::{DiskStore, DownloadError, ImportOptions, Imported, ParityError, parity};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::bins::{Binned, notice, rescue_notices, undo};
+use crate::bins::{Binned, notice, report_rescues, undo};
 use crate::clock::unix_seconds;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
@@ -89,9 +89,9 @@ pub(crate) fn retrieve(
         dir.reporter
             .info(notice("the files", bin.as_ref(), retrieved.path.as_ref()));
     }
-    for notice in rescue_notices(retrieved.path.as_ref()) {
-        dir.reporter.info(notice);
-    }
+    let bin = Bin::of(retrieved.path.as_ref());
+    let records = Records::new(dir.path());
+    report_rescues(&bin, Mark::default(), &records, &dir.reporter);
     Ok(retrieved)
 }
 
