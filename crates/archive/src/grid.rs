@@ -11,7 +11,7 @@ use arrow_schema::{DataType, Field, Schema};
 use parquet::arrow::ArrowWriter;
 use parquet::basic::Compression;
 use parquet::file::properties::WriterProperties;
-use peerglass_trace::csv::writer::{Cell, Dialect};
+use peerglass_trace::internal::{Cell, Dialect};
 
 use crate::files::to_io_error;
 use crate::schema::CREATED_BY;

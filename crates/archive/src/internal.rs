@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 use peerglass_core::expose;
 use peerglass_trace::{Capture, RunHeader};
 
-use crate::computed::Start;
 use crate::error::ReadError;
 use crate::recorded::{Recorded, RecordedError};
 use crate::recording::Recording;
 use crate::run::Run;
 
-pub use crate::computed::{Segment, Source};
+pub use crate::computed::{Segment, Source, Start};
 
 expose! {
     pub trait RecordingExt for Recording {

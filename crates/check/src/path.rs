@@ -1,6 +1,6 @@
 //! [`Moment`]: one event of a run that the checker found.
 
-use crate::internal::script::GlobalEvents;
+use crate::internal::script::{Act, GlobalEvents};
 use crate::system::{InjectedFault, System};
 
 /// The events of a run.

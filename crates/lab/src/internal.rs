@@ -8,6 +8,10 @@ pub mod discovery {
         ANNOUNCE, COPY, FIND, Located, item, measures, routes, unannounced,
     };
 }
+/// The expansion of short forms, for scenarios that are built from Python arguments.
+pub mod short_forms {
+    pub use crate::scenario::short_forms::{expand_fault, expand_short_forms};
+}
 pub mod stepping;
 
 use std::sync::Arc;
@@ -22,7 +26,6 @@ pub use crate::hunt::external::hunt_externally;
 pub use crate::network::{set_link_latencies, stream_threshold};
 pub use crate::outcomes::{Outcomes, Receipt, Route};
 pub use crate::scenario::seeded_ties::{is_earlier_case, is_saved_case};
-pub use crate::scenario::short_forms::{expand_fault, expand_short_forms};
 pub use crate::search::counterexample::has_diverged;
 pub use crate::search::external::{DescribedPeer, ExternalInvariants};
 pub use peerglass_sim::internal::ViolationExt;

@@ -1,6 +1,6 @@
 //! Python's access to the engine's CSV writer.
 
-use peerglass_record::csv::writer::{Cell, Dialect};
+use peerglass_record::internal::{Cell, Dialect};
 use pyo3::prelude::*;
 use pyo3::types::{PyFloat, PyInt};
 

@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use peerglass_archive::Recording;
 use peerglass_core::{Key, Time};
 use peerglass_lab::expect::{Expectation, Unmet};
+use peerglass_lab::internal::short_forms;
 use peerglass_lab::internal::stepping::sharing_row;
 use peerglass_lab::internal::{Outcomes, ScenarioExt, set_link_latencies};
-use peerglass_lab::internal::{expand_fault, expand_short_forms};
 use peerglass_lab::invariants::Invariants;
 use peerglass_lab::scenario::ScenarioError;
 use peerglass_lab::subject::{Subject, row};
@@ -36,7 +36,7 @@ pub(crate) const SIGNAL_INTERVAL: Duration = Duration::from_millis(50);
 /// Converts a scenario from JSON to TOML, with its short forms expanded.
 #[pyfunction]
 pub(crate) fn scenario_to_toml(json: &str) -> PyResult<String> {
-    let keys = expand_short_forms(&table(json)?).map_err(PeerglassError::new_err)?;
+    let keys = short_forms::expand_short_forms(&table(json)?).map_err(PeerglassError::new_err)?;
     toml::to_string(&keys).map_err(|why| raise("serialize the scenario", &why))
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn is_saved_case(text: &str) -> bool {
 /// Expands the short forms of a fault. Both are JSON.
 #[pyfunction]
 pub(crate) fn expand_fault(json: &str) -> PyResult<String> {
-    let fault = expand_fault(table(json)?).map_err(PeerglassError::new_err)?;
+    let fault = short_forms::expand_fault(table(json)?).map_err(PeerglassError::new_err)?;
     serde_json::to_string(&fault).map_err(|why| raise("serialize the fault", &why))
 }
 

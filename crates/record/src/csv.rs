@@ -12,8 +12,7 @@
 //! removes. The run's header goes to a separate file: see
 //! [`RunHeader::write_to`](crate::RunHeader::write_to).
 
-#[doc(hidden)]
-pub mod writer;
+pub(crate) mod writer;
 
 use std::io::{self, Write};
 
@@ -132,15 +131,4 @@ pub fn unguard(cell: &str) -> &str {
     cell.strip_prefix('\'')
         .filter(|rest| needs_guard(rest))
         .unwrap_or(cell)
-}
-
-/// Guards text against formula injection. Kept for `peerglass-archive` 0.1.3, which calls it and
-/// accepts this version as a dependency.
-#[doc(hidden)]
-#[must_use]
-pub fn guard(text: &str) -> std::borrow::Cow<'_, str> {
-    match needs_guard(text) {
-        true => format!("'{text}").into(),
-        false => text.into(),
-    }
 }

@@ -8,6 +8,7 @@ use crate::record::{Described, What};
 use crate::recorder::Recorder;
 use crate::totals::{MessageKind, Totals};
 
+pub use crate::csv::writer::{Cell, Dialect};
 pub use crate::frame_log::{Detail, FrameLog};
 pub use crate::json::template::Template;
 pub use crate::operation_times::OperationTimes;

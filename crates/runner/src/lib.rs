@@ -175,7 +175,7 @@ fn execute(
         Some(peers) => scenario.with_peers(peers),
         None => scenario,
     };
-    check_expected(&scenario)?;
+    internal::check_expected(&scenario)?;
     if !options.force {
         memory::check(&scenario).doing(|| "start the simulation".to_owned())?;
     }
@@ -402,15 +402,6 @@ impl Job<'_> {
         }
         Ok(outcome)
     }
-}
-
-/// Checks that the scenario's expectations can be measured, so that a mistake is reported before
-/// the run.
-#[doc(hidden)]
-pub fn check_expected(scenario: &Scenario) -> Result<(), RunError> {
-    scenario
-        .check_expected()
-        .blaming_input(|| "check a run against its [[expect]]".to_owned())
 }
 
 /// Returns the expectations that a run with this summary did not meet.

@@ -31,8 +31,9 @@ use peerglass_trace::export::{self, Format};
 use peerglass_trace::merge::Survey;
 use serde::Serialize;
 
+use crate::internal::check_expected;
 use crate::internal::{Doing, Input};
-use crate::{RunError, check_expected, unmet};
+use crate::{RunError, unmet};
 
 /// The maximum number of real peers. Each is a full node, so use the simulator for more.
 pub const MOST: u32 = 100;

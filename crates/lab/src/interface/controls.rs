@@ -1,4 +1,4 @@
-//! [`Controls`]: advances, inspects and changes a run of any protocol ([`crate::internal::stepping`]).
+//! [`Controls`]: advances, inspects and changes a run of any protocol (`internal::stepping`).
 
 use std::any::Any;
 use std::sync::Arc;

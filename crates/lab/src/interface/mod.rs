@@ -25,7 +25,8 @@ pub(crate) use invariants::{GENERAL, known_invariants, unknown_invariant_message
 pub use invariants::{InvariantName, Invariants, ParseInvariantsError};
 pub use live::{Action, Live, LiveError};
 pub use protocol::{AnyProtocol, Feature, Prepared, Repeater, Runner};
-pub use requests::{Call, Reply, Request, Requested};
+pub(crate) use requests::Requested;
+pub use requests::{Call, Reply, Request};
 pub(crate) use search::MAX_CHECKED_PEERS;
 pub use search::{
     DescribedPeer, ExternalInvariants, Found, Options, SearchError, Searched, Searcher,

@@ -8,10 +8,15 @@ use super::{Link, Traffic};
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Edge {
+    /// What the link stands for.
     pub kind: Link,
+    /// The peer that has the contact, or that sends.
     pub from: Peer,
+    /// The other peer.
     pub to: Peer,
+    /// When the link began.
     pub since: Time,
+    /// The pair's traffic, if this link carries it.
     pub traffic: Traffic,
     /// The number of blocks, for a transfer.
     pub blocks: u64,
