@@ -360,7 +360,7 @@ class Scenario:
                         capture=capture,
                         force=force,
                         progress=partial(rngs.outside, tell),
-                        builtin_laws=scenario.has_builtin_invariants,
+                        has_builtin_invariants=scenario.has_builtin_invariants,
                         on_demand=None if folder or _eager or runs_once else unrecorded.append,
                     )
             except KeyboardInterrupt as stopped:

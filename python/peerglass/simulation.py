@@ -96,7 +96,7 @@ class Simulation:
             observe=observe,
             force=force,
             is_as_written=resolved.text is not None,
-            builtin_laws=resolved.has_builtin_invariants,
+            has_builtin_invariants=resolved.has_builtin_invariants,
         )
         self.intercept = intercept
         self._scenario, self._force, self._invariants = scenario, force, list(laws)

@@ -67,7 +67,7 @@ pub trait Adapter: Sized + Send + Sync + 'static {
     const SEARCH: Option<Searcher> = None;
 
     /// The names of the invariants that the model checker can evaluate.
-    const STATE_LAWS: &'static [&'static str] = &[];
+    const STATE_INVARIANTS: &'static [&'static str] = &[];
 
     /// Checks that the protocol's TOML table in a scenario file, such as `[swim]`, deserializes.
     ///
@@ -225,7 +225,7 @@ pub trait Adapter: Sized + Send + Sync + 'static {
     }
 
     /// Returns the names of the protocol's own invariants.
-    fn law_names() -> &'static [&'static str] {
+    fn invariant_names() -> &'static [&'static str] {
         &[]
     }
 
@@ -236,7 +236,7 @@ pub trait Adapter: Sized + Send + Sync + 'static {
     }
 
     /// Creates a checker for each of the protocol's own invariants that `wanted` selects.
-    fn laws(
+    fn invariants(
         &self,
         _wanted: &Invariants,
         _joins: &[Join],

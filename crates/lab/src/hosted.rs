@@ -313,21 +313,21 @@ impl<S: Sharing> Adapter for Hosted<S> {
         Some(Box::new(Attacker::new(behaviour, me, messages)))
     }
 
-    fn law_names() -> &'static [&'static str] {
-        SubjectAdapter::<S>::law_names()
+    fn invariant_names() -> &'static [&'static str] {
+        SubjectAdapter::<S>::invariant_names()
     }
 
     fn invariant_statements() -> Vec<(&'static str, &'static str)> {
         SubjectAdapter::<S>::invariant_statements()
     }
 
-    fn laws(
+    fn invariants(
         &self,
         wanted: &Invariants,
         joins: &[Join],
         _: &Calls,
     ) -> Vec<Box<dyn Invariant<S::Protocol, Self::Host>>> {
-        self.subject.laws(wanted, joins, &Vec::new())
+        self.subject.invariants(wanted, joins, &Vec::new())
     }
 
     fn to_come(scenario: &Scenario) -> Findings {

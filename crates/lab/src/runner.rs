@@ -127,7 +127,7 @@ impl<S: Adapter> AnyProtocol for RegistryEntry<S> {
     }
 
     fn laws(&self) -> &'static [&'static str] {
-        S::law_names()
+        S::invariant_names()
     }
 
     fn invariant_statements(&self) -> Vec<(&'static str, &'static str)> {
@@ -151,7 +151,7 @@ impl<S: Adapter> AnyProtocol for RegistryEntry<S> {
     }
 
     fn state_invariants(&self) -> &'static [&'static str] {
-        S::STATE_LAWS
+        S::STATE_INVARIANTS
     }
 
     fn is_prepared_alike(&self, one: &Scenario, other: &Scenario) -> bool {
@@ -174,9 +174,13 @@ impl<S: Adapter> Prepared for S {
             Some(invariants) => {
                 let unknown = invariants
                     .named()
-                    .find(|name| !GENERAL.contains(name) && !S::law_names().contains(name));
+                    .find(|name| !GENERAL.contains(name) && !S::invariant_names().contains(name));
                 if let Some(name) = unknown {
-                    let known: Vec<&str> = GENERAL.iter().chain(S::law_names()).copied().collect();
+                    let known: Vec<&str> = GENERAL
+                        .iter()
+                        .chain(S::invariant_names())
+                        .copied()
+                        .collect();
                     return Err(RunError::Law {
                         protocol: S::NAME,
                         name,

@@ -66,7 +66,7 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
         None => Some(by_history::<S>),
         own => own,
     };
-    const STATE_LAWS: &'static [&'static str] = S::STATE_LAWS;
+    const STATE_INVARIANTS: &'static [&'static str] = S::STATE_LAWS;
 
     fn read(table: Located<'_>) -> Result<(), toml::de::Error> {
         S::deserialize(ValueDeserializer::from(table)).map(drop)
@@ -179,7 +179,7 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
         }))
     }
 
-    fn law_names() -> &'static [&'static str] {
+    fn invariant_names() -> &'static [&'static str] {
         S::LAWS
     }
 
@@ -191,7 +191,7 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
             .collect()
     }
 
-    fn laws(
+    fn invariants(
         &self,
         wanted: &Invariants,
         _: &[Join],

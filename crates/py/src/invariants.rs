@@ -391,7 +391,10 @@ fn violation_message(
                 let name = name()?;
                 let kind = answer.get_type().name()?;
                 let why = "which counts as holding: use `assert`, or return True or False";
-                warn(&format!("the law `{name}` returned a `{kind}`, {why}")).map(|()| None)
+                warn(&format!(
+                    "the invariant `{name}` returned a `{kind}`, {why}"
+                ))
+                .map(|()| None)
             }
         },
         Err(error) if error.is_instance_of::<pyo3::exceptions::PyAssertionError>(py) => {

@@ -165,13 +165,13 @@ pub(crate) fn builtin_invariants(
 }
 
 /// Runs a scenario and records it into `folder`, with its summary. Returns the invariant violation,
-/// if any. `progress` is called with the completed fraction. `builtin_laws` enables the invariants
+/// if any. `progress` is called with the completed fraction. `has_builtin_invariants` enables the invariants
 /// that are written in Rust. `again` is the call that repeats the run, for an exception's note.
 ///
 /// With `on_demand`, a run that can be repeated leaves `folder` empty. It goes to this callback
 /// instead, even if it is interrupted. The caller vouches that `protocol` has no side effects.
 #[pyfunction]
-#[pyo3(signature = (text, file, folder, *, again, is_as_written, seed = None, capture = "full", force = false, progress = None, protocol = None, builtin_laws = false, on_demand = None))]
+#[pyo3(signature = (text, file, folder, *, again, is_as_written, seed = None, capture = "full", force = false, progress = None, protocol = None, has_builtin_invariants = false, on_demand = None))]
 #[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
 pub(crate) fn simulate(
     py: Python<'_>,
@@ -185,7 +185,7 @@ pub(crate) fn simulate(
     force: bool,
     progress: Option<Py<PyAny>>,
     protocol: Option<Setup>,
-    builtin_laws: bool,
+    has_builtin_invariants: bool,
     on_demand: Option<Py<PyAny>>,
 ) -> PyResult<Option<Violated>> {
     let capture = level(capture)?;
@@ -200,7 +200,7 @@ pub(crate) fn simulate(
         let mut progress = Progress::new(&scenario, progress);
         let class = class.as_deref();
         // Invariants need the records anyway.
-        let may_repeat = !builtin_laws && capture != Capture::Off;
+        let may_repeat = !has_builtin_invariants && capture != Capture::Off;
         let ended = if let Some(keep) = on_demand.filter(|_| may_repeat)
             && let Some(run) = run_unrecorded(&scenario, seed, capture, &mut progress, class)?
         {
@@ -214,7 +214,7 @@ pub(crate) fn simulate(
                 capture,
                 progress,
                 class,
-                builtin_laws,
+                has_builtin_invariants,
             )
         };
         match class.and_then(Class::take_raised) {
@@ -351,11 +351,17 @@ fn run(
     capture: Capture,
     mut progress: Progress,
     class: Option<&Class>,
-    builtin_laws: bool,
+    has_builtin_invariants: bool,
 ) -> PyResult<Option<Violated>> {
-    let mut run = RecordedRun::new(scenario, seed, folder, capture, class, builtin_laws, |it| {
-        it
-    })?;
+    let mut run = RecordedRun::new(
+        scenario,
+        seed,
+        folder,
+        capture,
+        class,
+        has_builtin_invariants,
+        |it| it,
+    )?;
     let has_raised = || class.is_some_and(Class::has_raised);
     let mut continues = |now| !has_raised() && progress.continues(now);
     let violation = run.runner.run(1, &mut continues);
@@ -402,7 +408,7 @@ impl RecordedRun {
         folder: &Path,
         capture: Capture,
         class: Option<&Class>,
-        builtin_laws: bool,
+        has_builtin_invariants: bool,
         wrap: impl FnOnce(Box<dyn Recorder>) -> Box<dyn Recorder>,
     ) -> PyResult<Self> {
         let file = ScenarioFile::in_folder(folder);
@@ -414,8 +420,8 @@ impl RecordedRun {
         }
         let recording = Recording::create(folder, header(&scenario, seed), capture)
             .map_err(|why| record_error(folder, &why))?;
-        let invariants =
-            (builtin_laws || class.is_some_and(Class::has_invariants)).then(Invariants::all);
+        let invariants = (has_builtin_invariants || class.is_some_and(Class::has_invariants))
+            .then(Invariants::all);
         let writable = file.as_ref().filter(|_| class.is_none());
         let text = writable.and_then(|file| file.text(&scenario, seed));
         let expected = scenario.expect.clone();

@@ -75,7 +75,7 @@ impl Stepper {
     /// Prepares a run that is recorded into `folder`. `observe` is the capture level that its
     /// caller needs for itself; at `full`, records are also kept for [`Stepper::replay`].
     #[new]
-    #[pyo3(signature = (text, file, protocol, *, folder, seed, capture, observe, force, is_as_written, builtin_laws = false))]
+    #[pyo3(signature = (text, file, protocol, *, folder, seed, capture, observe, force, is_as_written, has_builtin_invariants = false))]
     #[allow(clippy::too_many_arguments, reason = "Python gives them by name")]
     fn new(
         text: String,
@@ -87,7 +87,7 @@ impl Stepper {
         observe: &str,
         force: bool,
         is_as_written: bool,
-        builtin_laws: bool,
+        has_builtin_invariants: bool,
     ) -> PyResult<Self> {
         let capture = simulate::level(capture)?;
         let observe = simulate::level(observe)?;
@@ -105,7 +105,7 @@ impl Stepper {
             &folder,
             capture,
             class.as_deref(),
-            builtin_laws,
+            has_builtin_invariants,
             |inner| Box::new(Observer::new(inner, observe, Rc::clone(&observed))),
         )?;
         observed.borrow_mut().sync_with(&*run.runner);

@@ -79,7 +79,7 @@ class Stepper:
         observe: str,
         force: bool,
         is_as_written: bool,
-        builtin_laws: bool = False,
+        has_builtin_invariants: bool = False,
     ) -> None: ...
     def check_running(self) -> None: ...
     def advance(
@@ -408,7 +408,7 @@ def simulate(
     force: bool = False,
     progress: Callable[[float], None] | None = None,
     protocol: Setup | None = None,
-    builtin_laws: bool = False,
+    has_builtin_invariants: bool = False,
     on_demand: Callable[[tuple[OnDemand, FirstRunLog | None]], None] | None = None,
 ) -> Violation | None: ...
 

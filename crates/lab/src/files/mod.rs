@@ -224,7 +224,7 @@ impl Adapter for Files {
         Some(Box::new(Attacker::new(behaviour, me, messages)))
     }
 
-    fn law_names() -> &'static [&'static str] {
+    fn invariant_names() -> &'static [&'static str] {
         invariants::NAMES
     }
 
@@ -232,7 +232,7 @@ impl Adapter for Files {
         invariants::statements()
     }
 
-    fn laws(
+    fn invariants(
         &self,
         wanted: &Invariants,
         joins: &[Join],

@@ -37,7 +37,7 @@ impl<R: Recorder, S: Adapter> Run<Watch<S::Protocol, S::Host, R>, S> {
         let mut run = Run::of(adapter, scenario, seed, watch)?;
         let own = run
             .adapter()
-            .laws(invariants, &run.plan().joins, run.operations());
+            .invariants(invariants, &run.plan().joins, run.operations());
         general_invariants(invariants, run.scenario())
             .into_iter()
             .chain(own)

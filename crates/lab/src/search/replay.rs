@@ -51,7 +51,7 @@ impl<S: Subject> Replay<S> {
                 .execute(turn)
                 .map_err(|why| RunError::Order { number, why })?;
         }
-        let wanted = SubjectAdapter::<S>::law_names().iter().copied();
+        let wanted = SubjectAdapter::<S>::invariant_names().iter().copied();
         let wanted =
             wanted.filter(|name| invariants.is_some_and(|invariants| invariants.wants(name)));
         Ok(Self {
