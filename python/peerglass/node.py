@@ -131,7 +131,7 @@ class Node:
         try:
             return start([quic, tcp])
         except PeerglassError as why:
-            if quic not in str(why):
+            if getattr(why, "_address", None) != quic:
                 raise
         # Some systems lack the socket options that QUIC needs.
         return start([tcp])

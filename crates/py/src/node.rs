@@ -9,7 +9,7 @@ use std::sync::Arc;
 use peerglass_archive::Live;
 use peerglass_node::options::BoxedRecorder;
 use peerglass_node::run::Hosted;
-use peerglass_node::{Network, Options, PeerInfo, identity};
+use peerglass_node::{Network, Options, PeerInfo, StartError, identity};
 use peerglass_trace::{Capture, RunHeader};
 use peerglass_wired::Wired;
 use pyo3::prelude::*;
@@ -172,7 +172,7 @@ async fn started(
 ) -> PyResult<(peerglass_node::Node, Hosted)> {
     let node = peerglass_node::Node::start(options)
         .await
-        .map_err(|why| raise("start a node", &why))?;
+        .map_err(|why| cannot_start(&why))?;
     let met = notifications.clone();
     let met =
         Box::new(move |peer: peerglass_core::Peer| drop(met.send(Notification::Connected(peer.0))));
@@ -271,4 +271,15 @@ fn peer_at(text: &str) -> PyResult<PeerInfo> {
         }
     }
     found.ok_or_else(refused)
+}
+
+/// Converts the error. Its attribute `_address` is the address that could not be listened on.
+fn cannot_start(why: &StartError) -> PyErr {
+    let exception = raise("start a node", why);
+    let (StartError::Listen { address, .. } | StartError::PortInUse { address }) = why else {
+        return exception;
+    };
+    let attached =
+        Python::attach(|py| exception.value(py).setattr("_address", address.to_string()));
+    attached.err().unwrap_or(exception)
 }

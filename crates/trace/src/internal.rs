@@ -19,7 +19,6 @@ pub use crate::replay::build::logged::{horizon, is_key_record};
 pub use crate::replay::history::Bar;
 pub use crate::replay::html::player_source;
 pub use crate::replay::logged::LoggedReplay;
-pub use crate::replay::tables::PARTIAL_RUN;
 pub use crate::topology::edge::Edge;
 pub use peerglass_record::internal::*;
 
@@ -46,6 +45,8 @@ expose! {
         #[must_use]
         fn of_history(title: &str, bars: &[Bar], warnings: Vec<String>) -> Replay;
         fn add_violation(&mut self, explanation: &str);
+        #[must_use]
+        fn warnings_of_records(&self) -> &[String];
         #[must_use]
         fn to_json_with(&self, tables: Option<&[String]>) -> String;
         fn set_groups(&mut self, group_of: &dyn Fn(Peer) -> Option<String>);

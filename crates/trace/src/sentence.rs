@@ -78,6 +78,7 @@ pub(crate) fn explained(step: &Row) -> Option<String> {
     Some(match worded(step) {
         Some(what) => format!("{what}: {why}"),
         None => {
+            // A user's protocol may begin its reason with that word.
             let why = why.strip_prefix("because ").unwrap_or(&why);
             format!("{}: {}, because {why}", step.peer, call(step, &["why"]))
         }

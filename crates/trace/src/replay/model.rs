@@ -28,6 +28,8 @@ pub struct Replay {
     pub(crate) opening: Option<f64>,
     pub(super) chosen_picture: Option<Picture>,
     pub(crate) warnings: Vec<String>,
+    /// Whether only a part of the run was recorded. The first warning then says so.
+    pub(crate) is_partial: bool,
     /// The subset of `warnings` about absent kinds of record. A simulation that is still running
     /// may write such records later.
     pub(crate) gaps: Vec<String>,
@@ -141,6 +143,11 @@ impl Replay {
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.warnings
+    }
+
+    /// Returns the warnings for a reader who already knows whether the run is partial.
+    pub(crate) fn warnings_of_records(&self) -> &[String] {
+        &self.warnings[usize::from(self.is_partial)..]
     }
 }
 

@@ -15,9 +15,6 @@ pub const LAW_BROKEN: &str = "law_broken";
 #[doc(hidden)]
 pub const COUNTEREXAMPLE: &str = "counterexample";
 
-/// The start of the warning about a partial run. The replay format stores warnings as text.
-pub const PARTIAL_RUN: &str = "The run is partial";
-
 /// Blocks that arrive less than this many seconds apart count as one, or the rate would spike.
 pub(super) const SHORTEST_TRANSFER: f64 = 0.001;
 

@@ -10,7 +10,7 @@ use peerglass_archive::internal::RecordedExt;
 use peerglass_core::Time;
 use peerglass_files::internal::ErrorExt;
 use peerglass_trace::export::ExportError;
-use peerglass_trace::internal::PARTIAL_RUN;
+use peerglass_trace::internal::ReplayExt;
 use peerglass_trace::replay::{Cursor, Replay, ReplayError, Selection};
 
 use crate::args::{Export, InspectArgs, ReplayFormat};
@@ -70,12 +70,11 @@ pub(super) fn export(
     }
     // Opening the run has already warned that it is partial.
     let has_warned = matches!(recorded, Recorded::Stored(stored) if stored.partial().is_some());
-    let is_new = |warning: &&String| !(has_warned && warning.starts_with(PARTIAL_RUN));
-    replay
-        .warnings()
-        .iter()
-        .filter(is_new)
-        .for_each(output::warn);
+    let warnings = match has_warned {
+        true => replay.warnings_of_records(),
+        false => replay.warnings(),
+    };
+    warnings.iter().for_each(output::warn);
     let mut out = Destination::open(args.out.as_deref(), recorded)?;
     let written = match format {
         ReplayFormat::Replay => replay.write_json(&mut out),

@@ -56,7 +56,7 @@ use self::states::States;
 use self::store::{Store, seconds};
 use self::timers::Timers;
 use super::model::{Layout, Replay, Source};
-use super::tables::{COUNTEREXAMPLE, Correction, Cursor, LAW_BROKEN, PARTIAL_RUN, StateValue};
+use super::tables::{COUNTEREXAMPLE, Correction, Cursor, LAW_BROKEN, StateValue};
 use crate::filter::Look;
 use crate::{Kind, Record, RunHeader};
 
@@ -204,6 +204,7 @@ impl Builder {
         let mut replay = self.store.finish(self.now.time)?;
         replay.protocol = self.seen.protocols.join(", ");
         replay.warnings = warnings;
+        replay.is_partial = self.selection.recorded.is_some();
         replay
             .corrections
             .take_if(|_| !self.selection.has_all_messages());
@@ -475,7 +476,7 @@ impl Builder {
             .selection
             .recorded
             .iter()
-            .map(|it| format!("{PARTIAL_RUN}: only `{it}` was recorded."));
+            .map(|it| format!("The run is partial: only `{it}` was recorded."));
         partial.chain(self.gaps()).chain(of_selection).collect()
     }
 }
