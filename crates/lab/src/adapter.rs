@@ -230,7 +230,6 @@ pub trait Adapter: Sized + Send + Sync + 'static {
     }
 
     /// Returns the name and the statement of each of the protocol's own invariants.
-    #[doc(hidden)]
     fn invariant_statements() -> Vec<(&'static str, &'static str)> {
         Vec::new()
     }
@@ -253,7 +252,6 @@ pub trait Adapter: Sized + Send + Sync + 'static {
     fn findings<R: Recorder>(run: &Run<R, Self>) -> Findings;
 
     /// Lists the downloads and lookups of `run`.
-    #[doc(hidden)]
     fn outcomes<R: Recorder>(run: &Run<R, Self>) -> Outcomes;
 }
 

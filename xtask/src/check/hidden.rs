@@ -9,7 +9,7 @@ use super::{Verdict, words};
 use crate::tools::Failure;
 
 /// The number of attributes that hide an item. Never raise it.
-const LIMIT: usize = 129;
+const LIMIT: usize = 127;
 
 pub(crate) fn check() -> Result<Verdict, Failure> {
     let mut found = 0;

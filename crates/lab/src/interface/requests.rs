@@ -23,7 +23,7 @@ pub enum Request {
 }
 
 /// A request, with its peer and its time.
-pub(crate) struct Requested {
+pub struct Requested {
     pub(crate) request: Request,
     pub(crate) peer: Peer,
     pub(crate) at: Time,
