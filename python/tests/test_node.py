@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import multiprocessing
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -49,6 +50,18 @@ def test_the_class_of_a_simulation_runs_on_sockets(tmp_path: Path) -> None:
     ]:
         with pytest.warns(UserWarning, match=says):
             view()
+
+
+def test_a_node_that_cannot_listen_with_quic_uses_tcp(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def address() -> str:
+        async with pg.Node(PingPong) as node:
+            return node.address
+
+    with socket.socket(type=socket.SOCK_DGRAM) as taken:
+        taken.bind(("127.0.0.1", 0))
+        quic = f"/ip4/127.0.0.1/udp/{taken.getsockname()[1]}/quic-v1"
+        monkeypatch.setattr("peerglass.node.HERE", (quic, "/ip4/127.0.0.1/tcp/0"))
+        assert "/tcp/" in asyncio.run(address())
 
 
 def test_a_message_to_oneself_arrives() -> None:
