@@ -165,8 +165,8 @@ pub(crate) fn builtin_invariants(
 }
 
 /// Runs a scenario and records it into `folder`, with its summary. Returns the invariant violation,
-/// if any. `progress` is called with the completed fraction. `has_builtin_invariants` enables the invariants
-/// that are written in Rust. `again` is the call that repeats the run, for an exception's note.
+/// if any. `progress` is called with the completed fraction. `has_builtin_invariants` enables those
+/// written in Rust. `again` is the call that repeats the run, for an exception's note.
 ///
 /// With `on_demand`, a run that can be repeated leaves `folder` empty. It goes to this callback
 /// instead, even if it is interrupted. The caller vouches that `protocol` has no side effects.

@@ -9,7 +9,7 @@ use toml::de::DeTable;
 
 const KEY: &str = "seeded_ties";
 
-/// The start of a counterexample that `peerglass hunt` has saved.
+/// The start of a counterexample that `peerglass hunt` has saved. Releases have stored it.
 pub(crate) const HUNT_MARK: &str = "# Found by peerglass hunt";
 /// The start of one that `python/peerglass/_search/case.py` has saved.
 const PYTHON_MARK: &str = "# peerglass-case ";

@@ -499,6 +499,7 @@ impl<'de, D: Discovery> Visitor<'de> for Keys<D> {
             let Some(at) = parameters.iter().position(|(name, _)| *name == key) else {
                 let known = parameters.iter().map(|(name, _)| format!("`{name}`"));
                 let known = known.collect::<Vec<_>>().join(", ");
+                // Serde's wording, from which `load/spelling.rs` and Python suggest a key.
                 let message = format!("unknown field `{key}`, expected one of {known}");
                 return Err(M::Error::custom(message));
             };

@@ -71,9 +71,8 @@ def captured(scenario: pg.Scenario, run: pg.Run) -> Iterator[Figure]:
     large = sybil(scale * honest, scale * attackers).but(at_once, content=[], duration="1 ms")
     # Peers that share the first six bits with a key are closer to it than all others.
     regions: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
-    with warnings.catch_warnings():
-        # Only the identifiers matter, so the run ends before any link or lie exists.
-        warnings.filterwarnings("ignore", "the topology has no links|`behaviour` has no effect")
+    # Only the identifiers matter, so the run ends before any link or lie exists, and warns of that.
+    with warnings.catch_warnings(action="ignore", category=UserWarning):
         nodes = large.simulate(seed_of(run)).topology().nodes
     for peer, node in enumerate(nodes):
         regions[int(node["key"], 16) >> 250].append((int(node["key"], 16), peer))
