@@ -14,8 +14,7 @@ use crate::import::{Excludes, ImportError, ImportOptions, Imported, Progress};
 use crate::saved::{SavedError, SavedFile};
 use crate::source::{Local, ReadError};
 
-pub use crate::download::plan::Selection;
-pub use crate::download::scope::Scope;
+pub use crate::download::plan::{Scope, Selection};
 pub use crate::import::directory::measure_except;
 pub use crate::paths::{is_system_entry, under};
 pub use crate::platform::names::{for_windows, storable_name};

@@ -51,7 +51,6 @@ mod part;
 mod part_check;
 mod place;
 pub(crate) mod plan;
-pub(crate) mod scope;
 mod single_block;
 mod stale;
 mod watch;
@@ -82,8 +81,7 @@ pub(crate) use names::{ListingCache, canonical, is_same_entry, part_path};
 use open_file::OpenFile;
 use output::Output;
 pub use part_check::PartCheck;
-use plan::{Extent, Plan, Role};
-use scope::Scope;
+use plan::{Extent, Plan, Role, Scope};
 
 /// Maximum number of a block's positions that are checked for an earlier run's bytes.
 const MAX_LEFTOVER_POSITIONS: usize = 4;

@@ -18,17 +18,20 @@
 
 use std::collections::{HashMap, HashSet};
 use std::ffi::OsString;
+use std::fmt;
+use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::DownloadError;
-use crate::Cid;
+use crate::displace::Bin;
 use crate::export::MAX_LEVELS;
 use crate::hamt::Shard;
 use crate::import::MAX_DEPTH;
 use crate::own::is_reserved;
 use crate::platform::names::{component, is_storable};
 use crate::unixfs::{Chunk, Entry, Node};
+use crate::{BlockSource, Cid};
 
 /// Maximum number of parts and entries: 4 TiB in chunks of 1 MiB. At 24 bytes each, this bounds the
 /// memory that hostile content can take.
@@ -36,6 +39,27 @@ pub(super) const MAX_ROLES: u64 = 1 << 22;
 /// Maximum total size of all paths, in bytes. Nested directories with thousands of links to each
 /// other would otherwise generate paths without bound.
 const MAX_PATH_BYTES: usize = 256 << 20;
+
+/// Options that select the entries of a download and add a source of blocks.
+#[derive(Clone, Default)]
+pub struct Scope {
+    /// The entries to write. Default: all.
+    pub only: Option<Arc<Selection>>,
+    /// An extra local source of verified blocks, which then need not be fetched.
+    pub spare: Option<Arc<dyn BlockSource + RefUnwindSafe>>,
+    /// Whether a directory at the output may get more entries, whatever it holds.
+    pub may_add: bool,
+    /// Whether overwriting applies only to the `.part` of another download.
+    pub keeps_output: bool,
+    /// The bin of a copy that the output is in. Default: the output's own.
+    pub bin: Option<Bin>,
+}
+
+impl fmt::Debug for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Scope").finish_non_exhaustive()
+    }
+}
 
 /// The entries to write when only part of a directory is downloaded.
 #[derive(Debug, Default)]
