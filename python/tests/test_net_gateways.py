@@ -51,6 +51,30 @@ def test_routes_come_and_go_with_their_peers_and_their_gateway(bridge: Bridge) -
     assert world.run(alice.routes()) == []
 
 
+def test_a_fast_publisher_loses_nothing_in_the_queue_to_its_gateway() -> None:
+    """Each subscriber's congestion window outgrows a third of that queue."""
+    with World(seed=7, transports={"lan": 0.001, "websocket": 0.02}) as world:
+        alice = world.open("alice", group="family.key", transports=["websocket"])
+        world.open("hub", group="family.key")
+        readers = [world.open(name, group="family.key", transports=["lan"]) for name in "xyz"]
+        world.run_for(3)
+        world.set_rate("websocket", 100_000_000)
+
+        async def read(peer: net.Net) -> list[int]:
+            async with peer.subscribe("picture") as pictures:
+                return [(await anext(pictures)).body[0] for _ in range(200)]
+
+        async def main() -> list[list[int]]:
+            reading = asyncio.gather(*map(read, readers))
+            await asyncio.sleep(5)
+            for number in range(200):
+                await alice.publish("picture", bytes([number]) * 60_000, durable=False)
+            assert (await alice.drain()).missed == {}
+            return await reading
+
+        assert world.run(main()) == 3 * [list(range(200))]
+
+
 def test_a_federation_passes_only_what_is_listed(bridge: Bridge) -> None:
     world, alice, bob, carol = bridge
     outbound = net.Allow(topics=["news/*"], senders=[alice.key], receivers=[bob.key])

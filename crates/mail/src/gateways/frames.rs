@@ -190,10 +190,11 @@ impl<P: Host> Layer<'_, P> {
 
 impl RoutedFrame {
     fn traffic_class(&self) -> TrafficClass {
-        // This peer's own streams each have a share of the first link, as direct ones do.
+        // This peer's own streams each have a turn on the first link, as direct ones do.
         let destination = self.ahead.last().filter(|_| self.is_transient);
         TrafficClass {
             is_transient: self.is_transient,
+            is_windowed: self.is_transient && self.behind.is_empty(),
             priority: self.priority,
             sender: self.behind.first().or(destination).copied(),
         }

@@ -63,6 +63,9 @@ pub(crate) struct TrafficClass {
     /// Whether it carries transient publications. Those are never retransmitted, and the subscriber
     /// discards any that arrive out of order, so a short envelope must not overtake a long one.
     pub(crate) is_transient: bool,
+    /// Whether a congestion window of this peer bounds such envelopes already. They then need no
+    /// room: a window may exceed a share of the queue, and the publisher would drop its own frames.
+    pub(crate) is_windowed: bool,
 }
 
 impl TrafficClass {
@@ -71,6 +74,7 @@ impl TrafficClass {
         priority: Priority::Normal,
         sender: None,
         is_transient: true,
+        is_windowed: true,
     };
 }
 
@@ -80,6 +84,7 @@ impl From<Priority> for TrafficClass {
             priority,
             sender: None,
             is_transient: false,
+            is_windowed: false,
         }
     }
 }
@@ -145,7 +150,7 @@ impl Pacer {
     pub(crate) fn has_room(&mut self, path: Path, traffic_class: TrafficClass) -> bool {
         let class = Class::Data(traffic_class.priority);
         let sender = traffic_class.sender;
-        let has_room = (self.link(path))
+        let has_room = (self.link(path).filter(|_| !traffic_class.is_windowed))
             .is_none_or(|link| link.has_room(sender, class, path.peer, traffic_class.is_transient));
         self.dropped += u64::from(!has_room);
         has_room
