@@ -13,7 +13,7 @@ use crate::frame::{Frame, Message, UNIT, units};
 use crate::headers::Priority;
 use crate::keys::PublicKey;
 use crate::ledger::FORWARDED;
-use crate::mail::pacer::TrafficClass;
+use crate::mail::pacer::{Sender, TrafficClass};
 use crate::paths::{Path, is_route};
 
 impl<P: Host> Layer<'_, P> {
@@ -190,13 +190,15 @@ impl<P: Host> Layer<'_, P> {
 
 impl RoutedFrame {
     fn traffic_class(&self) -> TrafficClass {
-        // This peer's own streams each have a turn on the first link, as direct ones do.
-        let destination = self.ahead.last().filter(|_| self.is_transient);
+        let sender = match (self.behind.first(), self.ahead.last()) {
+            (Some(origin), _) => Sender::Forwarded(*origin),
+            (None, Some(destination)) if self.is_transient => Sender::Stream(*destination),
+            (None, _) => Sender::Own,
+        };
         TrafficClass {
             is_transient: self.is_transient,
-            is_windowed: self.is_transient && self.behind.is_empty(),
             priority: self.priority,
-            sender: self.behind.first().or(destination).copied(),
+            sender,
         }
     }
 }

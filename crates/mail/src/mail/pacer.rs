@@ -63,18 +63,14 @@ pub(crate) struct TrafficClass {
     /// Whether it carries transient publications. Those are never retransmitted, and the subscriber
     /// discards any that arrive out of order, so a short envelope must not overtake a long one.
     pub(crate) is_transient: bool,
-    /// Whether a congestion window of this peer bounds such envelopes already. They then need no
-    /// room: a window may exceed a share of the queue, and the publisher would drop its own frames.
-    pub(crate) is_windowed: bool,
 }
 
 impl TrafficClass {
     /// The scheduling class of transient publications.
     pub(crate) const TRANSIENT: Self = Self {
         priority: Priority::Normal,
-        sender: None,
+        sender: Sender::Own,
         is_transient: true,
-        is_windowed: true,
     };
 }
 
@@ -82,9 +78,8 @@ impl From<Priority> for TrafficClass {
     fn from(priority: Priority) -> Self {
         Self {
             priority,
-            sender: None,
+            sender: Sender::Own,
             is_transient: false,
-            is_windowed: false,
         }
     }
 }
@@ -150,7 +145,7 @@ impl Pacer {
     pub(crate) fn has_room(&mut self, path: Path, traffic_class: TrafficClass) -> bool {
         let class = Class::Data(traffic_class.priority);
         let sender = traffic_class.sender;
-        let has_room = (self.link(path).filter(|_| !traffic_class.is_windowed))
+        let has_room = (self.link(path))
             .is_none_or(|link| link.has_room(sender, class, path.peer, traffic_class.is_transient));
         self.dropped += u64::from(!has_room);
         has_room
@@ -159,7 +154,11 @@ impl Pacer {
     /// Returns this peer's queued bytes for `path` that have normal priority and are never
     /// retransmitted.
     pub(super) fn backlog(&self, path: Path) -> usize {
-        let backlog = |link: &Link| link.queue.backlog(None, TRANSIENT_CLASS, path.peer).flow;
+        let backlog = |link: &Link| {
+            link.queue
+                .backlog(Sender::Own, TRANSIENT_CLASS, path.peer)
+                .flow
+        };
         self.link(path).map_or(0, backlog)
     }
 
@@ -169,7 +168,7 @@ impl Pacer {
         let mut transports = self.links.range(..=Scope::Transport(u8::MAX));
         let has_routed = |link: &Link| {
             link.queue
-                .backlog(Some(to), TRANSIENT_CLASS, path.peer)
+                .backlog(Sender::Stream(to), TRANSIENT_CLASS, path.peer)
                 .sender
                 > 0
         };
@@ -353,7 +352,7 @@ impl Mail {
             }
         };
         let link = self.pacer.links.get_mut(&scope)?;
-        if is_admitted || link.has_room(None, class, peer, false) {
+        if is_admitted || link.has_room(Sender::Own, class, peer, false) {
             link.queue.push(class, subqueue, queued);
         } else {
             self.pacer.dropped += 1;

@@ -33,8 +33,8 @@ const BACKLOG: (usize, usize) = (16 << 10, 1 << 20);
 const TOTAL_BACKLOG_FACTOR: usize = 16;
 /// The same for one sender of forwarded frames.
 const SENDER_BACKLOG_FACTOR: usize = 3;
-/// Transient publications may exceed a sender's share by this much, or by the limit if that is
-/// less. The reserve covers the smallest congestion window, below which no sender can slow down.
+/// Forwarded transient publications may exceed a sender's share by this much, or by the limit if
+/// that is less. It covers the smallest congestion window, below which no sender can slow down.
 const TRANSIENT_RESERVE: usize = 64 << 10;
 
 /// The event that a link's timer waits for.
@@ -122,15 +122,20 @@ impl Link {
     ) -> bool {
         let limit = self.backlog_limit();
         let backlog = self.queue.backlog(sender, class, peer);
-        if sender.is_none() {
-            return backlog.flow < limit && backlog.sender < limit * TOTAL_BACKLOG_FACTOR;
+        match sender {
+            Sender::Own => backlog.flow < limit && backlog.sender < limit * TOTAL_BACKLOG_FACTOR,
+            // Congestion control and the subscriber's credits bound a stream, by making its
+            // publisher wait. Their windows may exceed a share of this queue.
+            Sender::Stream(_) => true,
+            Sender::Forwarded(_) => {
+                // Senders divide the limit, or the delay would grow with their number.
+                let share = limit.div_ceil(backlog.senders.max(1));
+                let share = share + usize::from(is_transient) * limit.min(TRANSIENT_RESERVE);
+                backlog.flow < share
+                    && backlog.sender < limit * SENDER_BACKLOG_FACTOR
+                    && backlog.forwarded < limit * TOTAL_BACKLOG_FACTOR
+            }
         }
-        // Senders divide the limit, or the delay would grow with their number.
-        let share = limit.div_ceil(backlog.senders.max(1));
-        let share = share + usize::from(is_transient) * limit.min(TRANSIENT_RESERVE);
-        backlog.flow < share
-            && backlog.sender < limit * SENDER_BACKLOG_FACTOR
-            && backlog.forwarded < limit * TOTAL_BACKLOG_FACTOR
     }
 
     /// Removes the next frame, if it may leave now. Frames that are not needed cost no time.
@@ -230,7 +235,7 @@ mod tests {
         let mut link = Link::default();
         let start = Time::from_secs(1);
         link.set_rate(Some(0));
-        (0..2).for_each(|_| push(&mut link, None, 0));
+        (0..2).for_each(|_| push(&mut link, Sender::Own, 0));
         assert!(link.pop(start, &mut |_| true).is_some());
         assert!(link.next_timer(start, Duration::MAX).unwrap().0.as_secs() > 900);
         link.set_rate(Some(2_000));
@@ -240,10 +245,20 @@ mod tests {
     }
 
     #[test]
+    fn long_streams_of_this_peer_leave_room_for_what_it_forwards() {
+        let mut link = Link::default();
+        link.set_rate(Some(2_000));
+        let key = PublicKey::from_bytes([1; 32]);
+        (0..1_000).for_each(|_| push(&mut link, Sender::Stream(key), 0));
+        assert!(link.has_room(Sender::Stream(key), NORMAL, Peer(0), true));
+        assert!(link.has_room(Sender::Forwarded(key), NORMAL, Peer(1), false));
+    }
+
+    #[test]
     fn a_flood_to_many_addresses_leaves_room_for_other_senders_and_for_this_peer() {
         let mut link = Link::default();
         link.set_rate(Some(2_000));
-        let sender = |number| Some(PublicKey::from_bytes([number; 32]));
+        let sender = |number| Sender::Forwarded(PublicKey::from_bytes([number; 32]));
         let flood = |link: &mut Link, sender| {
             for peer in 0..100 {
                 while link.has_room(sender, NORMAL, Peer(peer), false) {
@@ -254,6 +269,6 @@ mod tests {
         flood(&mut link, sender(0));
         assert!(link.has_room(sender(1), NORMAL, Peer(0), false));
         (1..50).for_each(|number| flood(&mut link, sender(number)));
-        assert!(link.queue.len() < 300 && link.has_room(None, NORMAL, Peer(0), false));
+        assert!(link.queue.len() < 300 && link.has_room(Sender::Own, NORMAL, Peer(0), false));
     }
 }

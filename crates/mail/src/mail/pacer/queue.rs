@@ -18,9 +18,17 @@ use crate::paths::Path;
 /// The bytes that a flow of weight 1 may send in each turn.
 const QUANTUM: i64 = 128;
 
-/// The peer for which a gateway forwards a frame, or the destination of transient publications
-/// that begin their route here. `None`: any other frame of this peer.
-pub(crate) type Sender = Option<PublicKey>;
+/// The source of a frame. Each source has its own turn.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Sender {
+    /// This peer, unless the frame belongs to a `Stream`.
+    #[default]
+    Own,
+    /// This peer's transient publications on a route to that subscriber.
+    Stream(PublicKey),
+    /// The peer for which this gateway forwards the frame.
+    Forwarded(PublicKey),
+}
 
 /// The receiver and the envelope number of a batch, and the number of its publications.
 pub(super) type Contents = (PublicKey, u64, usize);
@@ -46,8 +54,15 @@ impl Queued {
             size: frame.encoded_len(),
             frame,
             flight: None,
-            sender: None,
+            sender: Sender::Own,
             contents: None,
+        }
+    }
+
+    const fn forwarded_size(&self) -> usize {
+        match self.sender {
+            Sender::Forwarded(_) => self.size,
+            Sender::Own | Sender::Stream(_) => 0,
         }
     }
 }
@@ -75,9 +90,9 @@ pub(super) struct Backlog {
     pub(super) flow: usize,
     /// The bytes of that sender, over all classes and addresses.
     pub(super) sender: usize,
-    /// The bytes of all senders other than this peer.
+    /// The bytes that are forwarded for other peers.
     pub(super) forwarded: usize,
-    /// The number of those other senders.
+    /// The number of senders other than [`Sender::Own`].
     pub(super) senders: usize,
 }
 
@@ -95,8 +110,8 @@ pub(super) struct Queue {
     flows: BTreeMap<(Sender, Class, Peer), usize>,
     /// The sum of `flows` for each sender, in bytes.
     senders: BTreeMap<Sender, usize>,
-    /// The sum of all `flows`, in bytes.
-    backlog: usize,
+    /// The sum of the forwarded `flows`, in bytes.
+    forwarded: usize,
 }
 
 impl Queue {
@@ -105,12 +120,11 @@ impl Queue {
     }
 
     pub(super) fn backlog(&self, sender: Sender, class: Class, peer: Peer) -> Backlog {
-        let own = self.senders.get(&None);
         Backlog {
             flow: *self.flows.get(&(sender, class, peer)).unwrap_or(&0),
             sender: *self.senders.get(&sender).unwrap_or(&0),
-            forwarded: self.backlog - own.unwrap_or(&0),
-            senders: self.senders.len() - usize::from(own.is_some()),
+            forwarded: self.forwarded,
+            senders: self.senders.len() - usize::from(self.senders.contains_key(&Sender::Own)),
         }
     }
 
@@ -140,7 +154,7 @@ impl Queue {
         if queued.flight.is_none() {
             *self.flows.entry((sender, class, peer)).or_default() += queued.size;
             *self.senders.entry(sender).or_default() += queued.size;
-            self.backlog += queued.size;
+            self.forwarded += queued.forwarded_size();
         }
         match class {
             Class::Ack => self.acks.push_back(queued),
@@ -179,7 +193,7 @@ impl Queue {
             let flow = (queued.sender, class, queued.path.peer);
             subtract(&mut self.flows, flow, queued.size);
             subtract(&mut self.senders, queued.sender, queued.size);
-            self.backlog -= queued.size;
+            self.forwarded -= queued.forwarded_size();
         }
         Some(queued)
     }
@@ -364,7 +378,8 @@ mod tests {
             for (size, (class, peer, subqueue, fate)) in (1..).zip(frames) {
                 let class = Priority::ALL.get(class).map_or(Class::Ack, |it| Class::Data(*it));
                 let mut frame = queued(peer, size);
-                frame.sender = (size % 3 > 0).then(|| PublicKey::from_bytes([size as u8 % 3; 32]));
+                let key = PublicKey::from_bytes([size as u8 % 2; 32]);
+                frame.sender = [Sender::Own, Sender::Stream(key), Sender::Forwarded(key)][size % 3];
                 if class == Class::Ack {
                     acks.push(size);
                 } else if fate > 0 {
@@ -379,7 +394,7 @@ mod tests {
             prop_assert!(left.starts_with(&acks));
             left.sort_unstable();
             prop_assert_eq!(left, expected);
-            prop_assert_eq!((queue.len(), queue.backlog), (0, 0));
+            prop_assert_eq!((queue.len(), queue.forwarded), (0, 0));
             prop_assert!(queue.flows.is_empty() && queue.senders.is_empty());
         }
     }
