@@ -171,4 +171,6 @@ def _report(found: Found, case: Path, options: dict[str, Any]) -> int:
 
 
 if __name__ == "__main__":
+    # Most warnings would point at this file.
+    warnings.formatwarning = lambda message, *_, **__: f"warning: {message}\n"
     sys.exit(main(sys.argv[1:]))

@@ -110,7 +110,8 @@ class Found:
     def run(self) -> Run:
         """The records of the counterexample. Its events are a millisecond apart."""
         if (finding := self._finding()).run is None:
-            raise PeerglassError("a run that raises has no records: `path` has its events")
+            which = "an unpickled result" if finding.raised is None else "a run that raises"
+            raise PeerglassError(f"{which} has no records: `path` has its events")
         finding.run = run = finding.run if isinstance(finding.run, Run) else finding.run()
         return run
 
@@ -150,7 +151,7 @@ class Found:
         return self.replay().sequence()
 
     def _has_picture(self) -> bool:
-        return bool(self.path) and self._result.verdict is not Verdict.RAISED
+        return bool(self.path and self._finding().run) and self._finding().raised is None
 
     def _repr_html_(self) -> str:
         text = f"<pre>{pictures.escape(str(self))}</pre>"

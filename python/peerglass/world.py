@@ -340,7 +340,7 @@ class World:
         limit = time_limit(60 if seconds is None and runs is None else _seconds(seconds))
         with shown("searching", progress) as tell:
             search = Search(cls, test, rng, most, limit, tell)
-            return search.hunt(_round_trips(transports), choices)
+            return WorldFound(search.hunt(_round_trips(transports), choices))
 
     @classmethod
     def recheck(
@@ -357,7 +357,7 @@ class World:
         if the faults no longer fit the test.
         """
         search = Search(cls, test, Random(0), _search.count("runs", runs, 1))
-        return search.recheck(plan_of(counterexample))
+        return WorldFound(search.recheck(plan_of(counterexample)))
 
     def __repr__(self) -> str:
         peers = _counted(len(self._applications), "peer")

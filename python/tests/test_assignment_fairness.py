@@ -231,6 +231,20 @@ def test_it():
     assert one == other and " 0 are equal" in f" {one}"
 
 
+def test_a_seed_from_a_clock_is_the_same_in_every_grading(tmp_path: Path) -> None:
+    folder = layout.new(tmp_path / "blank")
+    (folder / "hidden/reference.py").unlink()
+    test = "import solution\ndef test_it(): assert False, f'drawn {solution.draw()}'"
+    (folder / "test_open.py").write_text(test)
+    source = """
+import datetime, random, time
+CLOCKS = time.time, time.time_ns, time.monotonic, time.perf_counter_ns, datetime.datetime.now
+def draw(): return [random.Random(str(read())).random() for read in CLOCKS]
+"""
+    one, other = (graded(warm(folder), tmp_path, source).says for _ in range(2))
+    assert one == other and "drawn [0." in one
+
+
 def test_a_notebook_gets_its_random_numbers_back() -> None:
     numpy = pytest.importorskip("numpy.random")
     inside, outside = set(), set()

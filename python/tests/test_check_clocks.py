@@ -39,7 +39,7 @@ class Echo(pg.Protocol):
         cx.emit("done")
 """
 READS = [
-    "if debug: print(time.strftime('%H:%M:%S'))",
+    "if debug: time.strftime('%H:%M:%S')",
     *(f"debug and {name}()" for name in ("ticks", "default", "keyword", "imported", "alias")),
     *(f"debug and {name}()" for name in ("self.clock", "Echo.clock", "getattr(self, 'static')")),
     *(f"debug and {name}()" for name in ("datetime.datetime.now", "uuid.uuid4", "random.Random")),

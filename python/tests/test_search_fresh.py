@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import pickle
 import uuid
 from collections import defaultdict
 from dataclasses import dataclass
@@ -121,6 +122,21 @@ def test_a_list_that_an_invariant_reads_is_no_log(method: str) -> None:
             paid.append(amount)
 
     assert "`paid` changed" in str(search(method, bank(Notes, lambda world: 0 not in paid)).gaps)
+
+
+@both
+def test_a_counterexample_crosses_a_process_pool(method: str, tmp_path: Path) -> None:
+    found = search(method, bank(Bank), "copied")
+    copy = pickle.loads(pickle.dumps(found))
+    assert copy.broken and (str(copy), copy.path) == (str(found), found.path)
+    assert copy._repr_svg_() is None and bank(Bank).recheck(copy).run.count("kind == sent")
+    with pytest.raises(pg.PeerglassError, match="an unpickled result has no records"):
+        copy.replay()
+
+
+def test_the_name_of_an_invariant_is_refused() -> None:
+    with pytest.raises(pg.PeerglassError, match="'paid_once' is no function"):
+        pg.Scenario(Bank, peers=2, invariants=["paid_once"]).check()
 
 
 @both

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import itertools
 import re
-import sys
 from typing import Any
 
 import peerglass as pg
 import pytest
-from peerglass._search import probes
 from sizes import long_unless
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
@@ -262,24 +260,35 @@ def test_a_numbered_token_fails_no_test_without_a_duration() -> None:
     assert not fixed.hunt(runs=1, kinds=[]) and not fixed.recheck(saved)
 
 
-def test_reversing_sets_makes_no_call_for_each_item_of_a_large_state() -> None:
-    peer, calls, earlier = Detour(), itertools.count(), sys.getprofile()
-    rows = [{"key": (pg.Peer(number), "value")} for number in range(5000)]
-    vars(peer).update(rows=rows, deep=[[[[[{"voters": {1, 2}}]]]]])
-    sys.setprofile(lambda *_: next(calls))
-    try:
-        probes.reverse_sets(peer)
-    finally:
-        sys.setprofile(earlier)
-    assert next(calls) < 1000
-    assert [*vars(peer)["deep"][0][0][0][0][0]["voters"]] == [2, 1]
+class Slotted:
+    __slots__ = ("voters",)
+
+    def __init__(self) -> None:
+        self.voters = {1, 2}
 
 
-def test_reversing_sets_ends_on_data_whose_parts_refer_to_each_other() -> None:
-    peer, nodes = Detour(), [{} for _ in range(100)]
-    for node in nodes:
-        node.update(enumerate(nodes))
-    nodes[0]["voters"] = {1, 2}
-    vars(peer).update(nodes=nodes)
-    probes.reverse_sets(peer)
-    assert [*nodes[0]["voters"]] == [2, 1]
+@pytest.mark.filterwarnings("ignore:.*incomplete")
+@pytest.mark.parametrize("handler", ["start", "on_command"])
+@pytest.mark.parametrize(
+    ("make", "read"),
+    [
+        (lambda: [[[[[{"voters": {1, 2}}]]]]], lambda it: it[0][0][0][0][0]["voters"]),
+        (Slotted, lambda it: it.voters),
+    ],
+)
+def test_the_order_of_a_set_is_a_gap_wherever_the_state_holds_it(
+    make: Any, read: Any, handler: str
+) -> None:
+    def gaps(choose: Any) -> tuple[str, ...]:
+        def asks_one(self: Any, *arguments: Any) -> None:
+            arguments[-1].send(choose(read(self.held)), read(self.held))
+
+        def init(self: Any) -> None:
+            self.held = make()
+
+        members = {"__init__": init, handler: asks_one, "on_message": lambda *_: None}
+        lab = pg.Scenario(type("Asks", (pg.Protocol,), members), peers=3)
+        return lab.but(asks=[pg.ask(0, None)] * (handler != "start")).check(0).gaps
+
+    assert "order of a set" in str(gaps(lambda voters: next(iter(voters))))
+    assert not gaps(min)

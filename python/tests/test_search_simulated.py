@@ -3,6 +3,7 @@ Python invariants."""
 
 from __future__ import annotations
 
+import itertools
 import json
 from pathlib import Path
 from typing import Any
@@ -193,6 +194,30 @@ def test_an_invariant_with_a_memory_accuses_no_built_in_protocol() -> None:
     found = LABS["raft"].but(invariants=[rising]).check(0, events=5)
     assert found.broken is None and "`rising` remembers" in found.gaps[-1]
     assert not terms and not _safety.caps
+
+
+def test_a_memory_that_no_search_can_see_accuses_no_built_in_protocol() -> None:
+    calls = itertools.count()
+    found = LABS["raft"].but(invariants=[lambda world: next(calls) != 3]).check(0, events=5)
+    assert found.broken is None and not found.decided and "does not repeat" in found.gaps[-1]
+
+
+def test_a_hunt_repeats_a_run_with_faults() -> None:
+    seen = []
+
+    class Remembers(pg.Kademlia):
+        def start(self, cx: pg.Context) -> None:
+            super().start(cx)
+            if cx.now > 0 and (cx.me, cx.now) in seen:
+                cx.send(0, "again")
+            seen.append((cx.me, cx.now))
+
+        def on_message(self, sender: pg.Peer, message: Any, cx: pg.Context) -> None:
+            if message != "again":
+                super().on_message(sender, message, cx)
+
+    lab = pg.Scenario(Remembers, peers=3, duration=5, join={"within": 0})
+    assert "when it is repeated" in str(lab.hunt(runs=12, kinds=["crash"]).gaps)
 
 
 def test_an_order_that_no_longer_fits_does_not_pass(tmp_path: Path) -> None:

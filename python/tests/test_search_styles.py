@@ -129,6 +129,10 @@ STYLES = {
     "print": logged("print(sender)"),
     "log file": logged(f"log = {FILE}.open('a'); print(sender, file=log); log.close()"),
     "log in a list": logged("LOG.append(sender)", head="LOG = []"),
+    "log for each peer": logged("LOG.setdefault(cx.me, []).extend([sender])", head="LOG = {}"),
+    "last entry": logged("LAST[cx.me] = sender; print(LAST)", head="LAST = {}"),
+    "print with the time": logged("print(f'{time.time():.3f}', sender)", head="import time"),
+    "log with the time": logged("LOG.append((time.time(), sender))", head="import time; LOG = []"),
     "installed package": Style(is_installed=True),
 }
 
@@ -331,6 +335,50 @@ def test_a_copy_hides_no_bug_that_needs_one_order_in_120(
     source = RARE.format(vote=vote, timer=timer, is_wrong=is_wrong)
     found = imported(source, tmp_path / "src", monkeypatch).lab.check(0)
     assert found.broken or gap in str(found.gaps), found
+
+
+USES = """
+import time
+import peerglass as pg
+LOG, SEEN, CALLS, OTHER = [0], {{0: 0}}, {{0: print}}, []
+
+class Uses(pg.Protocol):
+    def error(self, value): self.value = value
+    def on_command(self, command, cx):
+        LOG.append(1); SEEN[len(SEEN)] = 1; CALLS[len(CALLS)] = print; OTHER.append(1)
+        {}
+
+lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
+"""
+
+
+@pytest.mark.parametrize(
+    ("name", "statement"),
+    [
+        ("LOG", "self.first = LOG[0]"),
+        ("LOG", "self.first = LOG.index(0)"),
+        ("LOG", "LOG and self.error(1)"),
+        ("LOG", "self.error(LOG[0])"),
+        ("LOG", "print(1); self.first = LOG[0]"),
+        ("LOG", "self.first = LOG[0]; print(1)"),
+        ("LOG", "if LOG[0]: print(1)"),
+        ("LOG", "self.firsts = [it for it in LOG[:1]]"),
+        ("LOG", "SEEN[1] = LOG[0]; self.first = SEEN[1]"),
+        ("SEEN", "self.first = SEEN.setdefault(1, 1)"),
+        ("SEEN", "SEEN[1] = self.any = bool(SEEN)"),
+        ("SEEN", "self.any = SEEN[1] = bool(SEEN)"),
+        ("SEEN", "SEEN[1], self.any = 1, bool(SEEN)"),
+        ("CALLS", "CALLS[0]()"),
+        ("time.time", "self.error(time.time() > 0)"),
+        ("time.time", "self.times = []; self.times.append(time.time() > 0)"),
+        ("time.time", "print(1); self.is_late = time.time() > 0"),
+    ],
+)
+def test_what_a_handler_reads_is_no_log(
+    name: str, statement: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    gaps = imported(USES.format(statement), tmp_path / "src", monkeypatch).lab.check(0).gaps
+    assert f"`{name}`" in str(gaps) and "`OTHER`" not in str(gaps), gaps
 
 
 READERS = """

@@ -9,6 +9,8 @@ import gc
 import os
 import socket
 import sqlite3
+import struct
+import sys
 import weakref
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
@@ -277,6 +279,27 @@ def test_a_crash_releases_the_locks_of_its_peer_only(tmp_path: Path) -> None:
         lock("before the next await")
         with pytest.raises(BlockingIOError):
             lock("alice")
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has such locks")
+def test_a_crash_releases_the_lock_of_an_open_file_description(tmp_path: Path) -> None:
+    fcntl = pytest.importorskip("fcntl")
+
+    def lock() -> None:
+        stack.callback(os.close, descriptor := os.open(tmp_path / "lock", os.O_CREAT | os.O_RDWR))
+        fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, struct.pack("h30x", fcntl.F_WRLCK))
+
+    async def bob(peer: net.Net) -> None:
+        lock()
+        await peer.run()
+
+    with contextlib.ExitStack() as stack, World() as world:
+        world.start("bob", bob)
+        world.run_for(1)
+        with pytest.raises(BlockingIOError):
+            lock()
+        world.crash("bob")
+        lock()
 
 
 @pytest.mark.parametrize("opened", [lambda path: open(path, "a"), lambda path: path.open("a+")])

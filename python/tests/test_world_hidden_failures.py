@@ -131,6 +131,24 @@ def test_state_that_outlasts_a_run_is_a_gap() -> None:
     assert "keeps state between runs" in gap and "reaches line" in gap
 
 
+def test_state_that_only_a_recovery_keeps_is_a_gap() -> None:
+    async def test(world: World) -> None:
+        async def application(_: object) -> None:
+            starts.append(world.now)
+            if starts[1:] and not repaired:
+                repaired.append(True)
+                await asyncio.sleep(1)
+            await asyncio.sleep(999)
+
+        starts: list[float] = []
+        world.start("bob", application)
+        await asyncio.sleep(99)
+
+    repaired: list[bool] = []
+    (gap,) = World.hunt(test, runs=20, kinds=["crash"]).gaps
+    assert "keeps state between runs" in gap
+
+
 def test_a_run_that_differs_by_chance_is_no_gap() -> None:
     async def test(_: World) -> None:
         if next(entropy):

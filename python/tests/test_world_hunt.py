@@ -375,7 +375,7 @@ def test_a_saved_file_is_read_as_editors_save_it_or_refused_with_the_cause(tmp_p
 def test_a_result_without_a_failure_is_unpickled_also_as_0_1_4_wrote_it(kinds: list[str]) -> None:
     found = World.hunt(lambda _: None, runs=2, kinds=kinds)
     new = pickle.dumps(found)
-    del found._excused
+    del found._result
     old = pickle.dumps(found, 0).replace(b"_world.found", b"_world_found")
     assert bool(pickle.loads(old)) == bool(pickle.loads(new)) == bool(kinds)
 

@@ -128,7 +128,7 @@ impl Data {
         } else if let Ok(values) = value.cast_exact::<PyDict>() {
             conversion.check_unaliased(value)?;
             Self::of_dict(values, conversion, depth)?
-        } else if value.is_exact_instance_of::<PySet>() {
+        } else if value.is_exact_instance_of::<PySet>() || is_reversed_set(value)? {
             conversion.check_unaliased(value)?;
             Data::Set(Self::sorted(value, conversion, depth)?)
         } else if value.is_exact_instance_of::<PyFrozenSet>() {
@@ -253,9 +253,17 @@ impl Data {
 
     /// Builds a new Python value, to which no other reference exists.
     pub(crate) fn to_python<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        let each = |values: &[Data]| -> PyResult<Vec<Bound<'py, PyAny>>> {
-            values.iter().map(|value| value.to_python(py)).collect()
-        };
+        self.build(py, false)
+    }
+
+    /// Does the same. With `reverses_sets`, each set iterates in the opposite order.
+    pub(crate) fn build<'py>(
+        &self,
+        py: Python<'py>,
+        reverses_sets: bool,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        let build = |value: &Data| value.build(py, reverses_sets);
+        let each = |values: &[Data]| values.iter().map(build).collect::<PyResult<Vec<_>>>();
         Ok(match self {
             Data::None => py.None().into_bound(py),
             Data::Bool(value) => PyBool::new(py, *value).to_owned().into_any(),
@@ -273,18 +281,19 @@ impl Data {
             Data::Peer(peer) => Bound::new(py, Peer(*peer))?.into_any(),
             Data::List(values) => PyList::new(py, each(values)?)?.into_any(),
             Data::Tuple(values) => PyTuple::new(py, each(values)?)?.into_any(),
+            Data::Set(values) if reverses_sets => reversed_set(py)?.call1((each(values)?,))?,
             Data::Set(values) => PySet::new(py, each(values)?)?.into_any(),
             Data::FrozenSet(values) => PyFrozenSet::new(py, each(values)?)?.into_any(),
             Data::Map(entries) => {
                 let dict = PyDict::new(py);
                 for (key, value) in entries {
-                    dict.set_item(key.to_python(py)?, value.to_python(py)?)?;
+                    dict.set_item(build(key)?, build(value)?)?;
                 }
                 dict.into_any()
             }
             Data::Message(shape, parts) => shape.join(PyTuple::new(py, each(parts)?)?)?,
             Data::Named(named) => named.to_python(py),
-            Data::Object(parts) => object::rebuild(py, parts)?,
+            Data::Object(parts) => object::rebuild(py, parts, reverses_sets)?,
         })
     }
 
@@ -380,6 +389,16 @@ impl Data {
             _ => None,
         }
     }
+}
+
+/// Returns the class of the sets that iterate in the opposite order.
+fn reversed_set(py: Python<'_>) -> PyResult<&Bound<'_, PyAny>> {
+    static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+    CLASS.import(py, "peerglass._search.probes", "ReversedSet")
+}
+
+fn is_reversed_set(value: &Bound<'_, PyAny>) -> PyResult<bool> {
+    Ok(value.is_instance_of::<PySet>() && value.is_exact_instance(reversed_set(value.py())?))
 }
 
 /// Converts an integer beyond 64 bits.

@@ -117,8 +117,12 @@ pub(crate) fn parts<'py>(value: &Bound<'py, PyAny>) -> PyResult<Vec<Bound<'py, P
 }
 
 /// Rebuilds an object from its parts.
-pub(crate) fn rebuild<'py>(py: Python<'py>, parts: &[Data]) -> PyResult<Bound<'py, PyAny>> {
-    let part = |at: usize| parts.get(at).unwrap_or(&Data::None).to_python(py);
+pub(crate) fn rebuild<'py>(
+    py: Python<'py>,
+    parts: &[Data],
+    reverses_sets: bool,
+) -> PyResult<Bound<'py, PyAny>> {
+    let part = |at: usize| (parts.get(at).unwrap_or(&Data::None)).build(py, reverses_sets);
     let arguments = part(1)?.cast_into::<PyTuple>()?;
     let object = part(0)?.call1(arguments)?;
     let state = part(2)?;

@@ -82,6 +82,8 @@ def refuse_other_asks(asks: Iterable[Any]) -> None:
 def check_invariants(invariants: Iterable[Any]) -> None:
     """Refuses the invariants that would never run, and warns of those that would never fail."""
     for invariant in invariants:
+        if not callable(invariant):
+            raise PeerglassError(f"the invariant {invariant!r} is no function: pass the function")
         refuse_lazy_invariants([invariant])
         _warn_if_never_false(invariant)
 

@@ -20,7 +20,7 @@ from peerglass._search import Request, simulated
 from peerglass._search.case import Case
 from peerglass._search.counterexample import misfit
 from peerglass._search.invariants import Watch, name_of, resetting
-from peerglass._search.result import Finding, Result, summary
+from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass.protocol import Event, SeenPeer, World
 
 Entries = list[tuple[str, dict[str, Any]]]
@@ -72,14 +72,14 @@ def search(scenario: Resolved, request: Request) -> Result:
     text, reach = scenario.to_toml(), request.reach
     answer = _native.search_built_in(text, file, request, reach, judge.if_needed)
     result = _result(scenario, request, answer | ({"invariants": []} if reach else {}), judge)
-    has_changed = any(it.have_changed() for it in watch.watched)
-    if has_changed and result.finding and result.finding.says in judge.findings:
+    if result.finding and result.finding.says in judge.findings:
         fresh, undo = _Judge(scenario.invariants, goal), watch.isolate()
         _native.follow_order(answer["case"], file, fresh)
         undo()
         if not fresh.findings:
             result.finding, result.suspect = None, result.finding.says
-    watch.finds_memories(result)
+    if not watch.finds_memories(result) and result.suspect:
+        result.add_gaps([UNREPEATABLE.format(f"only once, {result.suspect}")], undecided=True)
     watch.add_gaps(result)
     watch.end_search()
     return result

@@ -10,32 +10,23 @@ import contextlib
 import dis
 import functools
 import gc
-import itertools
 import pickle
 import random
 import sys
-from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from collections.abc import Set as AbstractSet
+from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
-from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
+from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from peerglass._native import Context, Peer
+from peerglass._native import Context
 from peerglass._scenario.unreached import codes_of
-from peerglass._search.reach import may_read
+from peerglass._search.logs import is_log
 from peerglass._search.result import Result
 from peerglass._search.system_inputs import Owner, watching
 from peerglass._world.frames import is_users_module
 from peerglass.protocol import Protocol
 
-# CPython's flag `Py_TPFLAGS_IMMUTABLETYPE`, which marks built-in classes.
-_IMMUTABLE_TYPE = 1 << 8
-_SCALARS = {type(None), bool, int, float, str, bytes, Peer}
-_SEQUENCES = {tuple, list}
-_PLAIN = {*_SCALARS, *_SEQUENCES, dict}
-_PLAIN_DEPTH = 4
 _CACHE = type(functools.cache(len))
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
@@ -43,8 +34,8 @@ _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 Classes = Sequence[type[Protocol]]
 
 
-class _ReversedSet(set[Any]):
-    """A set that iterates in the opposite order."""
+class ReversedSet(set[Any]):
+    """A set that iterates in the opposite order. `crates/py/src/data.rs` copies it as a set."""
 
     def __iter__(self) -> Iterator[Any]:
         yield from reversed(list(super().__iter__()))
@@ -57,61 +48,6 @@ class _ReversedSet(set[Any]):
             self.remove(item)
             return item
         return super().pop()
-
-
-def reverse_sets(peer: Protocol) -> None:
-    """Makes every set in the state of `peer` iterate in the opposite order."""
-    _convert(vars(peer), set, _ReversedSet, set())
-
-
-def restore_sets(peer: Protocol) -> None:
-    """Undoes `reverse_sets`."""
-    _convert(vars(peer), _ReversedSet, set, set())
-
-
-def _convert(value: Any, old: type, new: type, seen: set[int]) -> Any:
-    """Returns `value` with each container of type `old` in it replaced, in place if possible."""
-    if type(value) is old:
-        return new(value)
-    if type(value) in _SCALARS or id(value) in seen or _is_plain(value):
-        return value
-    if type(value) is tuple:
-        return tuple(_convert(item, old, new, seen) for item in value)
-    if isinstance(value, dict | list | deque):
-        seen.add(id(value))
-        items: Any = value
-        for key in list(value) if isinstance(value, dict) else range(len(value)):
-            if (converted := _convert(items[key], old, new, seen)) is not items[key]:
-                items[key] = converted
-    elif _keeps_attributes(value):
-        _convert(vars(value), old, new, seen)
-    return value
-
-
-def _is_plain(value: Any) -> bool:
-    """Returns whether `value` is shallow data without a set. It runs no Python code per item."""
-    level = [value]
-    for _ in range(_PLAIN_DEPTH):
-        kinds = set(map(type, level))
-        if kinds <= _SCALARS or not kinds <= _PLAIN:
-            return kinds <= _SCALARS
-        sequences, dicts = _distinct(level, _SEQUENCES), _distinct(level, {dict})
-        level = [*itertools.chain(*sequences, *map(dict.values, dicts))]
-    return False
-
-
-def _distinct(values: list[Any], kinds: AbstractSet[type]) -> Iterable[Any]:
-    """Returns each value of one of these types once, however many containers share it."""
-    chosen = [*itertools.compress(values, map(kinds.__contains__, map(type, values)))]
-    return dict(zip(map(id, chosen), chosen, strict=True)).values()
-
-
-def _keeps_attributes(value: Any) -> bool:
-    # A built-in object such as `StringIO` gets a `__dict__` when it is first asked for one, and
-    # then is another state.
-    if type(value).__flags__ & _IMMUTABLE_TYPE:
-        return isinstance(value, SimpleNamespace)
-    return hasattr(value, "__dict__") and not callable(value) and not isinstance(value, Enum)
 
 
 def known_refusal(peer: Protocol, attribute: Any) -> str | None:
@@ -210,8 +146,7 @@ def outside_inputs(
     """Returns a gap for each variable that differs from an earlier `shared_state`.
 
     The wrapper of a library may pass it the time or the `cx` through a global. If peers are run
-    again (`replays`), that tests whether they depend on more. A list to which handlers only
-    append is a log, unless the `invariants` may read it.
+    again (`replays`), that tests whether they depend on more.
     """
     variables = _all_variables(protocols)
     functions = [it for it in used_by(_own_classes(protocols)) if isinstance(it, FunctionType)]
@@ -222,11 +157,8 @@ def outside_inputs(
     left.update(it for it in changed if is_stateful or not isinstance(variables[it[0]], _CACHE))
 
     def is_harmless(name: str) -> bool:
-        value, own = variables[name], name.rpartition(".")[2]
-        pairs = itertools.pairwise(word for it in functions for word in names(it.__code__, ("",)))
-        is_log = {then for used, then in pairs if used == own} == {"append"}
-        is_log = is_log and type(value) in (list, deque) and not may_read(invariants, own, value)
-        return is_log or (result is not None and result.replays and _is_time_or_cx(value))
+        is_passed_on = result is not None and result.replays and _is_time_or_cx(variables[name])
+        return is_passed_on or is_log(name.split(".")[-1], variables[name], functions, invariants)
 
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "

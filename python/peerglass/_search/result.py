@@ -51,6 +51,9 @@ class Finding:
     stall: int | None = None
     global_events: Sequence[tuple[int, Mapping[str, Any]]] = ()
 
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self) | {"run": None}  # Its records are temporary files.
+
 
 @dataclass
 class Result:
@@ -83,6 +86,8 @@ class Result:
     cuts: Sequence[str] = ()
     late_cuts: Sequence[str] = ()
     long_runs: tuple[int, int, int, str | None] = (0, 0, 0, None)
+    excused: Sequence[str] = ()
+    """What the handlers of a `World` raise even without faults."""
     is_simulated: bool = False
     replays: bool = False
     difference: str | None = None

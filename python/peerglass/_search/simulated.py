@@ -129,7 +129,8 @@ class _Runs:
     _again: Callable[[int, list[Table]], str]
     count: int = 0
     failure: _Trial | None = None
-    _first: _Trial | None = None
+    _sample: list[_Trial] = field(default_factory=list[_Trial])
+    """The first run, the tenth, the hundredth and so on."""
     _has_logged: bool = False
     _undecided: dict[int, str] = field(default_factory=dict)
     """Why `at_rest` had no verdict, by seed."""
@@ -142,7 +143,8 @@ class _Runs:
         self.count += not self.failure
         seconds = math.inf if self.failure else max(self._request.seconds, _LEAST_RUN_SECONDS)
         trial = self._run(seed, tables, seconds)
-        self._first = self._first or trial
+        if trial.summary and not self.failure and self.count >= 10 ** len(self._sample):
+            self._sample.append(trial)
         if trial.error and type(trial.error) is type((self.failure or trial).error):
             self.failure = trial
         return self.failure is trial
@@ -184,15 +186,15 @@ class _Runs:
         return gaps
 
     def _difference(self) -> str | None:
-        """Repeats the first run, and the failing one. That is last, so that its `Findings` stay."""
-        first, found = self._first, self.failure
-        if first and first.summary and (found or self.count >= _RUNS_PER_REPETITION):
-            again = self._run(first.seed, first.faults)
-            keys = [key for key, it in first.summary.items() if it != again.summary.get(key)]
+        """Repeats the sample, and the failing run. That is last, so that its `Findings` stay."""
+        found = self.failure
+        for run in self._sample[: 1 if found else self.count // _RUNS_PER_REPETITION]:
+            again = self._run(run.seed, run.faults)
+            keys = [key for key, it in run.summary.items() if it != again.summary.get(key)]
             if again.error or (keys and not found):
                 how = "fails" if again.error else f"has another `{keys[0]}` in its summary"
-                return f"the run with seed {first.seed} passes, and {how} when it is repeated"
-        if found and found.error and not self._run(found.seed, found.faults).error:
+                return f"the run with seed {run.seed} passes, and {how} when it is repeated"
+        if found and found.error and not self.fails(found.seed, found.faults):
             return f"the run with seed {found.seed} fails only once ({summary(found.error)})"
         return None
 

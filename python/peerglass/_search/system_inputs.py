@@ -20,8 +20,10 @@ import sys
 import time
 import uuid
 from collections.abc import Iterator, Mapping
-from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, ModuleType
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, MethodType, ModuleType
 from typing import Any
+
+from peerglass._search.logs import logging_in
 
 _CLOCK = "the system clock, which stands still in a search: express timeouts as timers"
 _RNG = "the system's RNG, whose values a search does not try: draw random numbers from `cx`"
@@ -88,8 +90,8 @@ def _gap(owner: Owner, value: Any) -> str | None:
     """Returns the gap that `owner` has if it uses `value`."""
     if value is None:
         return None
-    # The grader wraps `os.urandom`.
-    if isinstance(value, FunctionType):
+    # The grader wraps `os.urandom` and the clocks.
+    if isinstance(value, FunctionType | MethodType):
         value = inspect.unwrap(value)
     # Built-in methods are equal but not identical, and other values may not compare at all.
     is_method = isinstance(value, BuiltinFunctionType)
@@ -177,8 +179,9 @@ def _sites(
     """
     instructions = [it for it in dis.get_instructions(code) if it.opname not in _PREFIXES]
     aliases = _defaults(owner) if code is owner.__code__ else []
+    lists = [name for name, it in variables.items() if type(it) is list and name.isidentifier()]
     for index, value in enumerate(_loaded(code, instructions, variables)):
-        if gap := _gap(owner, value):
+        if (gap := _gap(owner, value)) and instructions[index] not in logging_in(code, lists):
             after = instructions[index + 1]
             if after.opname == "STORE_FAST" and value is not _UNSEEDED:
                 aliases.append((after.argval, gap))

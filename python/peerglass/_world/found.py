@@ -5,8 +5,7 @@ from __future__ import annotations
 import json
 import math
 import traceback
-from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -49,6 +48,14 @@ class Outcome:
         """What shrinking keeps of the exception."""
         return None if self.error is None else signature(self.error)
 
+    def finding(self) -> Finding:
+        path = [
+            {"time": time, "kind": it.kind, "targets": it.targets, "lasting": it.lasting}
+            for it, time, _ in self.injector.injected
+        ]
+        assert self.error is not None
+        return Finding(_summary(self.error), self.error, path=path, example=self)
+
     @property
     def places(self) -> set[str]:
         """Where the user's code has waited. Unlike times, these seldom depend on a random id."""
@@ -62,48 +69,39 @@ class WorldFound:
     It is true if the test has failed (`broken`), or if the search is incomplete (`gaps`).
     """
 
-    _excused: Sequence[str] = ()  # The pickles of 0.1.4 lack it.
-
-    def __init__(
-        self,
-        failed: Outcome | None,
-        runs: int,
-        faults: Counter[str],
-        gaps: list[str],
-        excused: Iterable[Signature] = (),
-    ) -> None:
-        self._failed = failed
-        self._excused = sorted(it.kind.__name__ + (it.line and f" at {it.line}") for it in excused)
-        self.error: BaseException | None = failed and failed.error
+    def __init__(self, result: Result) -> None:
+        self._result, finding = result, result.finding
+        self.error: BaseException | None = finding and finding.raised
         """The exception that has failed the test, with its traceback."""
-        self.broken: str | None = None if self.error is None else _summary(self.error)
+        self.broken: str | None = finding and finding.says
         """That exception in words, or `None` if every run has passed."""
-        self.seed: int | None = failed and failed.plan.seed
+        self.seed: int | None = finding and finding.example.plan.seed
         """The seed of the failing world."""
-        self.path: list[dict[str, Any]] = [
-            {"time": time, "kind": it.kind, "targets": it.targets, "lasting": it.lasting}
-            for it, time, _ in (failed.injector.injected if failed else ())
-        ]
+        self.path: list[dict[str, Any]] = finding.path if finding else []
         """The faults of the failing run, each with its `time`, `kind`, `targets` and `lasting`."""
-        self.runs: int = runs
+        self.runs: int = result.runs
         """The number of runs, without those of shrinking."""
-        self.faults: dict[str, int] = dict(faults)
+        self.faults: dict[str, int] = dict(result.injected)
         """How many faults of each chosen kind the search has injected, in all of its runs."""
-        self.gaps: tuple[str, ...] = tuple(gaps)
+        self.gaps: tuple[str, ...] = tuple(result.gaps)
         """Why the result cannot be relied on, one sentence per reason."""
 
     def __bool__(self) -> bool:
-        finding = Finding(self.broken, self.error) if self.broken else None
-        return Result(_search.Request("hunt"), finding, self.gaps).verdict is not Verdict.PASSED
+        return self._result.verdict is not Verdict.PASSED
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        # The pickles of 0.1.4 have no result, and no failure.
+        vars(self).update({"_result": Result(_search.Request("hunt"), gaps=state["gaps"])} | state)
 
     def __str__(self) -> str:
         faults = ", ".join(f"{count:,} {kind}" for kind, count in self.faults.items()) or "none"
         covered = f"{_counted(self.runs, 'run')} (faults injected: {faults})"
-        if self._failed:
+        if self.broken:
             lines = [*self._story(), f"     covered  {covered}"]
         else:
             lines = [f"no failure found in {covered}", "other runs may still fail"]
-        lines += [f"excused: a handler raises {it}, even without faults" for it in self._excused]
+        excused = self._result.excused
+        lines += [f"excused: a handler raises {it}, even without faults" for it in excused]
         return "\n".join([*lines, *(f"the search is incomplete: {gap}" for gap in self.gaps)])
 
     __repr__ = __str__
@@ -133,9 +131,9 @@ class WorldFound:
         return lines
 
     def _require_failure(self) -> Outcome:
-        if self._failed is None:
+        if self._result.finding is None:
             raise PeerglassError("there is no counterexample: no run has failed")
-        return self._failed
+        return self._result.finding.example
 
 
 def _summary(error: BaseException) -> str:

@@ -25,6 +25,9 @@ class Signature(NamedTuple):
     line: str
     """The user's innermost line in the traceback, if it has one."""
 
+    def __str__(self) -> str:
+        return self.kind.__name__ + (self.line and f" at {self.line}")
+
 
 def is_system(module: object) -> bool:
     """Returns whether a module's name is of the standard library or a development tool."""

@@ -24,9 +24,11 @@ from typing import TYPE_CHECKING
 from peerglass._interrupt import DeferredInterrupt
 from peerglass._native import PeerglassError
 from peerglass._scenario import unused_seed
+from peerglass._search import Request
+from peerglass._search.result import Result
 from peerglass._world.checks import UNFINISHED, awaiting_assertions, finish, is_asserting
 from peerglass._world.faults import PARTITIONS, Fault, Injector, Line, Point
-from peerglass._world.found import Outcome, Plan, WorldFound
+from peerglass._world.found import Outcome, Plan
 from peerglass._world.frames import Signature
 from peerglass._world.inputs import WorldWarning
 from peerglass.progress import Progress
@@ -54,6 +56,12 @@ _MAX_SHRINKING_RUNS = 200
 _MAX_REPETITIONS = 10
 """How often a passing run may differ. Unlike with kept state, one with a `uuid` soon recurs."""
 
+_NO_FAULT = (
+    "no fault was injected: a hunt needs two runs and a test that runs the world, a crash needs a "
+    "peer from `world.start`, and a partition needs two peers"
+)
+_MISFIT = "no run could inject all faults of the counterexample: hunt this test again"
+
 
 @dataclass
 class Search:
@@ -67,7 +75,6 @@ class Search:
     progress: Progress | None = None
     _interrupt: DeferredInterrupt = field(default_factory=DeferredInterrupt)
     """An exception inside asyncio could lose the wake-up of a task, which would then never end."""
-    _runs: int = 0
     _injected: Counter[str] = field(default_factory=Counter)
     _expected: set[Signature] = field(default_factory=set)
     """What handlers have raised in runs without faults."""
@@ -85,18 +92,15 @@ class Search:
                 "which creates all else that a run needs"
             ) from None
 
-    def hunt(self, transports: Mapping[str, float], choices: Choices) -> WorldFound:
+    def hunt(self, transports: Mapping[str, float], choices: Choices) -> Result:
         self._injected.update(dict.fromkeys(choices.kinds, 0))
-        found = self._search(self._chains(transports, choices))
-        if not found.broken and choices.kinds and choices.max_faults and not self._injected.total():
-            gap = (
-                "no fault was injected: a hunt needs two runs and a test that runs the world, a "
-                "crash needs a peer from `world.start`, and a partition needs two peers"
-            )
-            return self._result(None, [gap, *found.gaps])
-        return found
+        result = self._search(self._chains(transports, choices))
+        has_choice = choices.kinds and choices.max_faults
+        if not result.finding and has_choice and not self._injected.total():
+            result.gaps = [_NO_FAULT, *result.gaps]
+        return result
 
-    def recheck(self, plan: Plan) -> WorldFound:
+    def recheck(self, plan: Plan) -> Result:
         self._injected.update({fault.kind: 0 for fault in plan.faults})
         has_fitted = False
 
@@ -109,32 +113,34 @@ class Search:
                 yield last
                 last = self._run(self._moved(plan, last, tries))
 
-        found = self._search(runs())
-        if not found.broken and not has_fitted:
-            gap = "no run could inject all faults of the counterexample: hunt this test again"
-            return self._result(None, [gap, *found.gaps])
-        return found
+        result = self._search(runs())
+        if not result.finding and not has_fitted:
+            result.gaps = [_MISFIT, *result.gaps]
+        return result
 
-    def _search(self, runs: Iterator[Outcome]) -> WorldFound:
-        start, first, sample, faultless = monotonic(), None, list[Outcome](), 0
+    def _search(self, runs: Iterator[Outcome]) -> Result:
+        start, sample, passed = monotonic(), list[Outcome](), Counter[bool]()
+        result = Result(Request("hunt"), injected=self._injected)
         with self._interrupt:
             for outcome in runs:
-                first = first or outcome
-                self._runs += 1
+                result.runs += 1
                 self._injected.update(fault.kind for fault in outcome.plan.faults)
                 if outcome.failure:
                     shrunk = self._shrink(outcome)
-                    return self._result(shrunk, self._doubts([first, shrunk]))
-                faultless += not outcome.plan.faults
-                if faultless == 10 ** len(sample):
-                    sample.append(outcome)
-                done = max(self._runs / self.max_runs, (monotonic() - start) / self.seconds)
+                    result.finding, sample = shrunk.finding(), [*sample[:1], shrunk]
+                    break
+                # The first, the tenth, the hundredth…, among the runs with faults and those without
+                passed[has_faults := bool(outcome.plan.faults)] += 1
+                sample += [outcome] if math.log10(passed[has_faults]).is_integer() else []
+                done = max(result.runs / self.max_runs, (monotonic() - start) / self.seconds)
                 if self.progress:
                     self.progress(min(done, 1))
                 if done >= 1:
                     break
-            doubts = self._doubts(sample) if self._runs > 1 else []
-        return self._result(None, [*sorted(self._gaps), *doubts])
+            doubts = self._doubts(sample) if result.finding or result.runs > 1 else []
+        result.add_gaps([*sorted(() if result.finding else self._gaps), *doubts], undecided=True)
+        result.excused = sorted(map(str, self._expected))
+        return result
 
     def _chains(self, transports: Mapping[str, float], choices: Choices) -> Iterator[Outcome]:
         seed = 0
@@ -236,9 +242,6 @@ class Search:
             self._expected |= failures.survived
         plan = plan._replace(faults=[it.fault for it in injector.injected])
         return Outcome(plan, world, injector, error)
-
-    def _result(self, failed: Outcome | None, gaps: list[str]) -> WorldFound:
-        return WorldFound(failed, self._runs, self._injected, gaps, self._expected)
 
 
 @dataclass(frozen=True)

@@ -13,9 +13,7 @@ in every run, to the last bit. The system's entropy is never replaced: keys have
 from __future__ import annotations
 
 import asyncio
-import ctypes
 import functools
-import gc
 import logging
 import math
 import os
@@ -35,7 +33,7 @@ from typing import Any
 from peerglass._global_rngs import WorldRngs
 from peerglass._world.frames import is_system, is_users
 from peerglass._world.loop import _Loop
-from peerglass._world.patches import Aliases, Patch, patched
+from peerglass._world.patches import Aliases, Patch, members, patched, type_modified
 from peerglass._world.resources import OPEN_PATCHES
 
 _TICK = 2**-20
@@ -225,17 +223,14 @@ class _Simulated:
 def _installed(*more: list[Patch]) -> Iterator[None]:
     try:
         with patched(_patches(len(sys.modules)), *more):
-            _type_modified(date)
+            type_modified(date)
             yield
     finally:
-        _type_modified(date)
+        type_modified(date)
 
 
 _sleep, _strftime, _localtime, _seed = time.sleep, time.strftime, time.localtime, random.Random.seed
 _perf_counter = time.perf_counter
-
-_type_modified = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
-"""Drops the cached attributes of a class and its subclasses, after a write to its dictionary."""
 
 
 def _of_now(real: Callable[[float], Any]) -> Callable[..., Any]:
@@ -289,12 +284,10 @@ def _fixed_patches() -> Iterator[Patch]:
         yield Patch(
             vars(module), name, real, _REPLACEMENTS.setdefault(real, _Simulated(real, simulated))
         )
-    # These classes are immutable, and subclasses in their place would break `pickle` and `is`.
     for kind, name, simulated in _CLASS_METHODS:
-        (members,) = gc.get_referents(vars(kind))
-        method = _Simulated(members[name], simulated)
+        method = _Simulated(real := members(kind)[name], simulated)
         _REPLACEMENTS[getattr(kind, name)] = MethodType(method, kind)
-        yield Patch(members, name, members[name], classmethod(method))
+        yield Patch(members(kind), name, real, classmethod(method))
     seed = _Simulated(_seed, _seeded)
     yield Patch(random.Random, "seed", _seed, lambda *arguments, **named: seed(*arguments, **named))
     yield Patch(random, "seed", random.seed, MethodType(seed, random.seed.__self__))

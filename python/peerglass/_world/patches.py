@@ -2,10 +2,22 @@
 
 from __future__ import annotations
 
+import ctypes
+import gc
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from types import BuiltinFunctionType, FunctionType
 from typing import Any, NamedTuple
+
+
+def members(kind: type) -> dict[str, Any]:
+    """Returns the dictionary of an immutable class. A subclass would break `pickle` and `is`."""
+    return gc.get_referents(vars(kind))[0]
+
+
+def type_modified(kind: type) -> None:
+    """Drops the cached attributes of a class and its subclasses, after a write to its `members`."""
+    ctypes.pythonapi.PyType_Modified(ctypes.py_object(kind))
 
 
 class Patch(NamedTuple):

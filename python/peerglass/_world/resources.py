@@ -17,6 +17,7 @@ import gc
 import io
 import os
 import socket
+import struct
 import sys
 from contextlib import suppress
 from typing import IO, TYPE_CHECKING, Any
@@ -26,6 +27,8 @@ from peerglass._world.patches import Patch
 
 if TYPE_CHECKING:
     import sqlite3
+
+_LOCK_COMMANDS = ("F_SETLK", "F_SETLKW", "F_OFD_SETLK", "F_OFD_SETLKW")
 
 _lockers: WeakValueDictionary[int, Resources] = WeakValueDictionary()
 """The peer that has last locked each file descriptor."""
@@ -82,6 +85,8 @@ def _unlock(descriptor: int, status: os.stat_result) -> None:
         if os.path.samestat(os.fstat(descriptor), status):
             fcntl.flock(descriptor, fcntl.LOCK_UN)
             fcntl.lockf(descriptor, fcntl.LOCK_UN)
+            if sys.platform == "linux":  # The zeros of this `struct flock` mean the whole file.
+                fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, struct.pack("h30x", fcntl.F_UNLCK))
 
 
 def _roll_back(databases: list[sqlite3.Connection]) -> None:
@@ -145,6 +150,14 @@ def _note_lock(owner: Resources | None, descriptor: int, *_: object) -> None:  #
         _lockers[descriptor] = owner
 
 
+def _note_control(
+    owner: Resources | None, descriptor: int, command: int, _: object
+) -> None:  # pragma: no cover
+    fcntl = sys.modules["fcntl"]
+    if any(getattr(fcntl, it, None) == command for it in _LOCK_COMMANDS):
+        _note_lock(owner, descriptor)
+
+
 def _note_socket(owner: Resources | None, new: object, *how: object) -> None:  # pragma: no cover
     # A datagram socket holds nothing until it is bound.
     if owner and isinstance(new, socket.socket) and how[1:2] != (socket.SOCK_DGRAM,):
@@ -153,6 +166,7 @@ def _note_socket(owner: Resources | None, new: object, *how: object) -> None:  #
 
 _NOTES: dict[str, Any] = {
     "sqlite3.connect/handle": _note_database,
+    "fcntl.fcntl": _note_control,
     "fcntl.flock": _note_lock,
     "fcntl.lockf": _note_lock,
     "socket.__new__": _note_socket,

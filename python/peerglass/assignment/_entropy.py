@@ -1,20 +1,27 @@
 """Seeds every source of random numbers, so that a submission always gets the same grade.
 
 `random`, `secrets`, `uuid4` and NumPy all begin with the system's entropy, which is replaced here.
+Solutions also take seeds from the clocks.
 """
 
 from __future__ import annotations
 
 import functools
+import itertools
 import os
 import random
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from datetime import datetime
 from types import MethodType
 from typing import Any
 
 from peerglass._scenario import unused_seed
+from peerglass._world.patches import members, type_modified
+
+_START_NS, _TICK_NS = 1_735_689_600 * 10**9, 10**6
 
 
 @contextmanager
@@ -49,3 +56,18 @@ def seeded(label: str) -> Iterator[None]:
         finally:
             # A module that was imported meanwhile may keep a replacement, and make keys with it.
             entropy = random.SystemRandom()
+
+
+def replace_clocks() -> None:
+    """Makes the clocks of this process begin in 2025, and advance only when they are read."""
+    ticks = itertools.count(_START_NS, _TICK_NS)
+    for name in ("time", "monotonic", "perf_counter"):
+        for unit, read in [("", lambda: next(ticks) / 1e9), ("_ns", lambda: next(ticks))]:
+            setattr(time, name + unit, functools.wraps(getattr(time, name + unit))(read))
+
+    @functools.wraps(datetime.now)
+    def now(kind: type[datetime], tz: Any = None) -> datetime:
+        return kind.fromtimestamp(time.time(), tz)
+
+    members(datetime)["now"] = classmethod(now)
+    type_modified(datetime)

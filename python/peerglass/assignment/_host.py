@@ -258,6 +258,7 @@ def main() -> None:  # pragma: no cover (a confined process cannot record covera
         host.fail(_failure.at_limit(failure, frame, vars(host.module)).says, failure.cause)
 
     is_stalled = _limits.stalled(seconds, host.progress)
+    _entropy.replace_clocks()
 
     def check() -> Failure | None:
         _limits.renew(seconds)

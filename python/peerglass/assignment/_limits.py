@@ -82,13 +82,14 @@ def progress() -> object:
 
 def stalled(seconds: int, progress: Callable[[], object], grace: int = 0) -> Check:
     """Returns a check that `progress` keeps changing. `grace` adds seconds that go unreported."""
-    last, cpu, elapsed = progress(), time.process_time(), time.monotonic()
+    monotonic = time.monotonic  # The solution's process replaces it afterwards.
+    last, cpu, elapsed = progress(), time.process_time(), monotonic()
 
     def check() -> Failure | None:
         nonlocal last, cpu, elapsed
         if (now := progress()) != last:
-            last, cpu, elapsed = now, time.process_time(), time.monotonic()
-        spent = max(time.process_time() - cpu, (time.monotonic() - elapsed) / PATIENCE)
+            last, cpu, elapsed = now, time.process_time(), monotonic()
+        spent = max(time.process_time() - cpu, (monotonic() - elapsed) / PATIENCE)
         return too_long(seconds) if spent > seconds + grace else None
 
     return check

@@ -217,12 +217,9 @@ impl ClassSystem {
         let object = self.class.object(py, me, state)?;
         let randomness = enumerated(plan, seed);
         if reverses_sets {
-            probes::module(py)?.call_method1("reverse_sets", (&object,))?;
+            probes::reverse_sets(&object, state)?;
         }
         let (effects, randomness) = self.run_handler(&object, call, None, randomness)?;
-        if reverses_sets {
-            probes::module(py)?.call_method1("restore_sets", (&object,))?;
-        }
         let lacks_copy = |_: &PyErr| self.lacks_copies.set(true);
         let state = state_of(&object, call.peer).inspect_err(lacks_copy)?;
         self.check_markers(call, &state);

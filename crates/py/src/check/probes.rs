@@ -14,6 +14,7 @@ use super::handlers::Call;
 use super::{ClassSystem, effects, replays};
 use crate::data::Data;
 use crate::error::{PeerglassError, is_interrupt};
+use crate::invariants::state_of;
 
 const SET_ORDER: &str =
     "a handler depends on the iteration order of a set: iterate over sorted(...) instead";
@@ -26,9 +27,22 @@ const OUTSIDE_STATE: &str = "a handler reads something that is not in `self`, an
 const MUTATED_PEER: &str = "an invariant changes the state of a peer that is not copied, which can \
                             hide a violation: use `sorted(log)` instead of `log.sort()`, for example";
 
-/// Returns the module `peerglass._search.probes`.
-pub(super) fn module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
-    py.import("peerglass._search.probes")
+/// Makes the sets of a peer's `object` iterate in the opposite order. A new object has no `state`.
+pub(super) fn reverse_sets(object: &Bound<'_, PyAny>, state: Option<&Data>) -> PyResult<()> {
+    let initial = match state.is_none().then(|| state_of(object)) {
+        Some(Err(why)) if is_interrupt(&why) => return Err(why),
+        initial => initial.and_then(Result::ok),
+    };
+    let Some(Data::Map(attributes)) = state.or(initial.as_ref()) else {
+        return Ok(());
+    };
+    let (py, own) = (object.py(), object.getattr("__dict__")?);
+    for (name, value) in attributes {
+        if value.find(&mut |it| matches!(it, Data::Set(_))).is_some() {
+            own.set_item(name.to_python(py)?, value.build(py, true)?)?;
+        }
+    }
+    Ok(())
 }
 
 impl ClassSystem {
@@ -226,7 +240,7 @@ pub(super) fn known_refusal(
     value: &Bound<'_, PyAny>,
     what: &str,
 ) -> Option<PyErr> {
-    let probes = module(peer.py()).ok()?;
+    let probes = peer.py().import("peerglass._search.probes").ok()?;
     let why = probes.call_method1("known_refusal", (peer, value)).ok()?;
     let why: String = why.extract().ok()?;
     Some(PeerglassError::new_err(format!("{what} holds {why}")))
