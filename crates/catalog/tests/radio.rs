@@ -212,7 +212,7 @@ fn links_are_bounded_and_both_ends_agree_after_loss_and_crashes() {
             { kind = 'crash', at = '5 s', within = '10 s', for = '10 ms', who = { count = 15 } },
         ]",
     );
-    for seed in 0..5 {
+    for seed in test_support::seeds(0..5) {
         let run = Figures::of(&scenario, seed);
         assert_eq!(run.get("measures.one_sided"), 0.0);
         // Each peer dials two links, and accepts up to four.

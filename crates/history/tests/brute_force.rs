@@ -112,7 +112,8 @@ fn verdicts_agree_with_a_search_of_all_orders() {
     for datatype in [Register, Kv, Counter, Queue, Lock, Set] {
         // Histories that are neither, only sequential, and linearizable.
         let mut counts = [0; 3];
-        for seed in 0..2000 {
+        let seeds = test_support::seeds(0..2000);
+        for seed in seeds.clone() {
             let history = generate(datatype, seed);
             let mut holding = 0;
             for consistency in [Linearizable, Sequential] {
@@ -130,7 +131,8 @@ fn verdicts_agree_with_a_search_of_all_orders() {
             }
             counts[holding] += 1;
         }
-        assert!(counts.iter().all(|it| *it > 20), "{datatype}: {counts:?}");
+        let has_all = counts.iter().all(|it| *it > 20);
+        assert!(has_all || seeds.start > 0, "{datatype}: {counts:?}");
     }
 }
 

@@ -363,7 +363,8 @@ fn adya_accepts(datatype: Datatype, lines: &str, level: Consistency) -> bool {
 fn verdicts_agree_with_adya_at_every_level() {
     for datatype in [ListAppend, RwRegister] {
         let mut strongest = BTreeSet::new();
-        for seed in 0..200 {
+        let seeds = test_support::seeds(0..200);
+        for (number, seed) in seeds.clone().enumerate() {
             let lines = generate(datatype, seed, 14);
             let history = History::parse(lines.as_bytes()).unwrap();
             let mut holding = 0;
@@ -383,7 +384,7 @@ fn verdicts_agree_with_adya_at_every_level() {
             }
             // `adya` is slow, so the further levels get only some of the histories.
             for level in levels().filter(|it| {
-                seed < test_support::sized(5, 25) && !datatype.consistencies().contains(it)
+                number < test_support::sized(5, 25) && !datatype.consistencies().contains(it)
             }) {
                 let expected = adya_accepts(datatype, &lines, level);
                 // `adya` looks for neither fractured reads nor G-single alone, and knows less of
@@ -395,12 +396,13 @@ fn verdicts_agree_with_adya_at_every_level() {
                 assert!(agrees, "{datatype} {level} {seed}\n{lines}");
             }
             strongest.insert(holding);
-            if seed >= 40 && (1..=5).all(|it| strongest.contains(&it)) && !test_support::is_long() {
+            if number >= 40 && (1..=5).all(|it| strongest.contains(&it)) && !test_support::is_long()
+            {
                 break;
             }
         }
         assert!(
-            strongest.is_superset(&[1, 2, 3, 4, 5].into()),
+            strongest.is_superset(&[1, 2, 3, 4, 5].into()) || seeds.start > 0,
             "{strongest:?}"
         );
     }

@@ -189,7 +189,7 @@ fn deliveries(records: &[Record]) -> Vec<Delivery> {
 
 #[test]
 fn without_faults_every_download_finishes_above_its_bound_and_with_few_duplicates() {
-    for case in (0..sized(10, 1000)).map(|seed| Case::new(seed, false)) {
+    for case in seeds(0..sized(10, 1000)).map(|seed| Case::new(seed, false)) {
         let (summary, records) = case.run();
         let deliveries = deliveries(&records);
         case.check_capacity(&deliveries);

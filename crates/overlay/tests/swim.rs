@@ -264,9 +264,8 @@ fn random_messages_cause_no_panic() {
 
 #[test]
 fn every_message_survives_a_round_trip() {
-    let mut rng = Rng::new(1);
-    for _ in 0..1_000 {
-        let message = message(&mut rng);
+    for seed in test_support::seeds(0..1_000) {
+        let message = message(&mut Rng::new(seed));
         let mut bytes = Vec::new();
         Wire.encode(&message, &SimulatedPeers::default(), &mut bytes);
         let read = Wire.decode(&bytes, &mut SimulatedPeers::default());

@@ -108,7 +108,7 @@ fn storm<R: Recorder>(seed: u64, recorder: R) -> Watched<R> {
 
 #[test]
 fn invariants_hold_under_faults() {
-    for seed in 0..40 {
+    for seed in test_support::seeds(0..40) {
         let mut sim = storm(seed, Off);
         assert_eq!(sim.run_watched(Time::from_secs(2)), None);
         assert_eq!(sim.end_watched(), None);

@@ -95,9 +95,8 @@ fn no_message_makes_a_server_panic() {
 
 #[test]
 fn every_message_round_trips_through_the_codec() {
-    let mut rng = Rng::new(1);
-    for _ in 0..2_000 {
-        let message = message(&mut rng);
+    for seed in test_support::seeds(0..2_000) {
+        let message = message(&mut Rng::new(seed));
         let mut bytes = Vec::new();
         Wire.encode(&message, &SimulatedPeers::default(), &mut bytes);
         let read = Wire.decode(&bytes, &mut SimulatedPeers::default());

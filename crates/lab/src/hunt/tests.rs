@@ -108,7 +108,8 @@ fn attackers_are_drawn_around_what_is_stored_and_around_other_keys() {
         .key()
         .to_string();
     let mut targets = [0; 3];
-    for seed in 0..200 {
+    let seeds = test_support::seeds(0..200);
+    for seed in seeds.clone() {
         let drawn = Drawing {
             most: 6,
             byzantine: true,
@@ -151,7 +152,8 @@ fn attackers_are_drawn_around_what_is_stored_and_around_other_keys() {
             .all(|fault| !matches!(fault.what, Fault::Swarm { .. }))
         );
     }
-    assert!(targets.iter().all(|count| *count > 5), "{targets:?}");
+    let has_all = targets.iter().all(|count| *count > 5);
+    assert!(has_all || seeds.start > 0, "{targets:?}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use futures::FutureExt;
 use futures::future::Either;
 use peerglass_net::subscriptions::{Publication, Subscribe, Subscriber, TopicErrorKind};
 use peerglass_net::{Message, Tier, TransportFault, TransportInfo, World};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 use super::{SECOND, Scene, durable, member};
 
@@ -201,7 +201,7 @@ fn a_subscriber_that_begins_while_publications_wait_gets_only_later_ones() {
 
 #[test]
 fn on_a_bad_network_they_arrive_in_order_and_at_most_once_and_the_rest_is_counted() {
-    for seed in 0..sized(1, 30) {
+    for seed in seeds(0..sized(1, 30)) {
         let mut scene = Scene::new(seed);
         let (_bob, all) = scene.subscriber("bob", ">");
         scene.stream(1, |it| numbered("t", it), [&all]);

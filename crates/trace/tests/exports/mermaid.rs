@@ -319,7 +319,7 @@ fn too_many_charts_are_refused() {
 
 #[test]
 fn nothing_in_a_label_is_more_than_text() {
-    for seed in 0..20 {
+    for seed in test_support::seeds(0..20) {
         let rows = nasty(seed, 5, 60);
         let chart = parse(&exported("mermaid", &rows, None, &with_steps()).unwrap());
         assert!(chart.arrows.len() > 5 && chart.notes.len() > 5);

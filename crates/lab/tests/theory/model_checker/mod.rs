@@ -24,7 +24,7 @@ use peerglass_sim::{
     Simulation, Start,
 };
 use peerglass_trace::{DropCause, Off, Record, What};
-use test_support::sized;
+use test_support::{seeds, sized};
 
 const SIMULATIONS: u64 = 60;
 
@@ -37,7 +37,8 @@ fn the_checker_finds_what_simulations_find_and_its_counterexamples_replay() {
     let (programs, least) = sized((100, 25), (300, 100));
     let mut complete = 0;
     let mut compared = BTreeMap::<&str, usize>::new();
-    for program in (0..programs).map(Program::new) {
+    let seeds = seeds(0..programs);
+    for program in seeds.clone().map(Program::new) {
         let (reached, gaps) = search(program);
         for gap in &gaps {
             let is_expected = match gap {
@@ -71,7 +72,10 @@ fn the_checker_finds_what_simulations_find_and_its_counterexamples_replay() {
             find_and_replay(BY_VALUE, program, &forbidden, limits(program));
         }
     }
-    // Either would make the comparison vacuous.
+    // Either would make the comparison vacuous. Other seeds may lack a case by chance.
+    if seeds.start > 0 {
+        return;
+    }
     assert!(complete > programs * 3 / 5, "{complete} complete searches");
     for fault in ["lost", "copied", "crash", "early", "unreachable"] {
         assert!(compared.get(fault) > Some(&least), "{compared:?}");
@@ -82,7 +86,8 @@ fn the_checker_finds_what_simulations_find_and_its_counterexamples_replay() {
 fn a_search_by_history_finds_as_short_a_counterexample_as_one_by_value() {
     let mut kinds = Vec::new();
     // The two searches give handlers different random numbers.
-    let programs = (0..sized(20, 60)).map(Program::new);
+    let seeds = seeds(0..sized(20, 60));
+    let programs = seeds.clone().map(Program::new);
     for program in programs.filter(|program| !program.is_random) {
         let reached = Vec::from_iter(search(program).0);
         let forbidden = Rng::new(program.seed).pick(&reached).expect("a snapshot");
@@ -101,7 +106,10 @@ fn a_search_by_history_finds_as_short_a_counterexample_as_one_by_value() {
     }
     let all = vec![Happens::Crash, Happens::Copy, Happens::Timer];
     for kind in sized(vec![Happens::Ask], all) {
-        assert!(kinds.contains(&kind), "no run has {kind:?}");
+        assert!(
+            kinds.contains(&kind) || seeds.start > 0,
+            "no run has {kind:?}"
+        );
     }
 }
 
