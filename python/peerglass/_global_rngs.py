@@ -55,8 +55,9 @@ class GlobalRngs:
         self._entered_at: list[Position] = []
         self._turn: threading.RLock | None = None
         # A graded solution has a process of its own, in which there is no other state to keep.
-        if remote := probes.stand_ins(protocols):
-            vars(remote[0])["__peerglass_channel__"].request("seed", self._first_seed)
+        self._remote = probes.remote(protocols)
+        if self._remote:
+            self._remote("seed", self._first_seed)
 
     def __enter__(self) -> Self:
         states = self._states
@@ -140,10 +141,13 @@ class SearchRngs(GlobalRngs):
         super().seed(seed)
         for _, twin in self._twins:
             _seed(twin, seed)
+        if self._remote:
+            self._remote("seed", seed)
 
     def drawn_from(self) -> list[str]:
         """Returns the names of the RNGs that were drawn from since they were seeded."""
-        return [rng.name for rng, twin in self._twins if rng.module.random() != twin.random()]
+        names = [rng.name for rng, twin in self._twins if rng.module.random() != twin.random()]
+        return [*names, *map(str, self._remote("drawn_from") if self._remote else ())]
 
     def note_draws(self) -> bool:
         """Notes a gap for each RNG that was drawn from, and returns whether there is one."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import importlib.util
 import inspect
 import json
 import re
@@ -14,7 +13,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from peerglass import _platform
+from peerglass import _platform, _source_file
 from peerglass._native import PeerglassError
 from peerglass._scenario.resolved import resolve
 from peerglass._search.case import Case, is_case
@@ -26,7 +25,9 @@ from peerglass.scenario import Scenario
 
 _FAILED, _USAGE, _NOT_REACHED, _INTERRUPTED = 1, 2, 3, 130
 _CODES = {Verdict.REACHED: 0, Verdict.UNDECIDED: _FAILED, Verdict.VIOLATED: 4, Verdict.RAISED: 4}
-_DEFAULT_PEERS = 3
+_DEFAULT_PEERS, _NAME = 3, "__searched__"
+_NESTED_SCENARIO = rb"(?ms)^[ \t]+[^#\n]*\bScenario\(.*\b(invariants|at_rest|laws) *="
+_ADD_ONE = "add `scenario = pg.Scenario(…)` outside any function or `if`"
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -52,7 +53,7 @@ def main(arguments: Sequence[str]) -> int:
             found = _search(scenario, method, given)
         return _report(found, case, options)
     except SystemExit:
-        remedy = "move that under `if __name__ == '__main__':`"
+        remedy = "use `assert`" if scenario else "move that under `if __name__ == '__main__':`"
         print(f"error: {file} calls `sys.exit`: {remedy}", file=sys.stderr)
         return _USAGE
     except KeyboardInterrupt as stopped:
@@ -97,14 +98,14 @@ def _scenario(file: Path, name: str, peers: int | None) -> Scenario:
     """Returns the scenario that `name` stands for, or without a name the only one in `file`."""
     if file.suffix.lower() != ".py":
         return Scenario.from_file(file)
-    members = _load(file)
+    members = vars(_source_file.load(file, _NAME))
     if name and name not in members:
         raise PeerglassError(f"{file} defines no `{name}`: name a Scenario or a Protocol class")
     value = members[name or _only_name(file, members)]
     if _is_protocol(value):
         print(
             f"warning: a class is no Scenario, so {value.__name__} gets no asks and no invariants: "
-            "add `scenario = pg.Scenario(…)` outside any function or `if`, or name one",
+            f"{_ADD_ONE}, or name one",
             file=sys.stderr,
         )
         return Scenario(value, peers=peers or _DEFAULT_PEERS)
@@ -124,24 +125,17 @@ def _scenario(file: Path, name: str, peers: int | None) -> Scenario:
     return value.but(peers=peers) if peers else value
 
 
-def _load(file: Path) -> dict[str, Any]:
-    spec = importlib.util.spec_from_file_location("__searched__", file)
-    if not (spec and spec.loader and file.is_file()):
-        raise PeerglassError(f"cannot read {file}: name a Python file")
-    sys.path.insert(0, str(file.parent))
-    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return vars(module)
-
-
 def _only_name(file: Path, members: dict[str, Any]) -> str:
     if "scenario" in members:
         return "scenario"
-    names = [name for name, it in members.items() if isinstance(it, Scenario)] or [
-        name for name, it in members.items() if _is_protocol(it) and it.__module__ == "__searched__"
-    ]
+    names = [name for name, it in members.items() if isinstance(it, Scenario)]
+    # A class alone would pass without the invariants of a scenario that a function creates.
+    if not names and not re.search(_NESTED_SCENARIO, file.read_bytes()):
+        names = [
+            name for name, it in members.items() if _is_protocol(it) and it.__module__ == _NAME
+        ]
     if not names:
-        raise PeerglassError(f"{file} defines no Scenario: add `scenario = pg.Scenario(…)`")
+        raise PeerglassError(f"{file} defines no Scenario: {_ADD_ONE}")
     if len(names) > 1:
         raise PeerglassError(
             f"{file} defines {', '.join(names)}: choose one, as in {file}:{names[0]}"

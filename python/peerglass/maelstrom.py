@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import contextlib
 import heapq
-import importlib.util
 import itertools
 import json
 import math
@@ -19,7 +18,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, TypeVar, cast
 
-from peerglass import _platform, _values, slips, units
+from peerglass import _platform, _source_file, _values, slips, units
 from peerglass._native import Context, Peer, PeerglassError
 from peerglass.protocol import MESSAGES, Protocol, survivors
 
@@ -213,13 +212,8 @@ def _decode(value: Any) -> Any:
 
 
 def _load(file: Path, name: str) -> type[Protocol]:
-    spec = importlib.util.spec_from_file_location("__node__", file)
-    if not (spec and spec.loader and file.is_file()):
-        raise PeerglassError(f"cannot read {file}: name a Python file")
-    sys.path.insert(0, str(file.parent))
-    module = sys.modules[spec.name] = importlib.util.module_from_spec(spec)
     with contextlib.redirect_stdout(sys.stderr):
-        spec.loader.exec_module(module)
+        module = _source_file.load(file, "__node__")
     if not hasattr(module, name):
         raise PeerglassError(f"{file} defines no `{name}`: name a subclass of `Protocol`")
     return getattr(module, name)

@@ -143,11 +143,11 @@ def test_a_test_that_nothing_awaits_has_no_points(tmp_path: Path) -> None:
 
 
 FAILS_ONCE = """
-GHOSTS = ["ghost"]
+GHOSTS = iter(["ghost"])
 class Register(Register):
     def on_command(self, command, cx):
-        if command == ("read",) and GHOSTS:
-            return cx.done(cx.ask, GHOSTS.pop())
+        if command == ("read",) and (ghost := next(GHOSTS, None)):
+            return cx.done(cx.ask, ghost)
         super().on_command(command, cx)
 """
 

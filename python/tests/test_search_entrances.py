@@ -180,6 +180,9 @@ def test_what_a_search_cannot_do_is_refused() -> None:
         assert "does not apply" in command(2, "hunt", flag, "bank.py")
 
 
+IN_MAIN = "del lab\nif __name__ == '__main__':\n    pg.Scenario(Bank, peers=2, invariants=[bool])"
+
+
 @pytest.mark.parametrize(
     ("more", "target", "code", "says"),
     [
@@ -190,6 +193,8 @@ def test_what_a_search_cannot_do_is_refused() -> None:
         ("del lab, Bank", "bank.py", 2, "defines no Scenario"),
         ("", "bank.py:Bank", 0, "so Bank gets no asks"),
         ("del lab", "bank.py", 0, "so Bank gets no asks and no invariants: add `scenario"),
+        (IN_MAIN, "bank.py", 2, "outside any function or `if`"),
+        ("Bank.on_command = lambda *_: exit()", "bank.py", 2, "calls `sys.exit`: use `assert`"),
         ("def f(:", "bank.py", 2, "SyntaxError"),
         ("", "bank.py:nothing", 2, "defines no `nothing`"),
         ("scenario = 1", "bank.py", 2, "gives a value of type int"),

@@ -125,6 +125,84 @@ def test_a_list_that_an_invariant_reads_is_no_log(method: str) -> None:
 
 
 @both
+def test_what_a_search_has_left_in_a_variable_accuses_no_protocol(method: str) -> None:
+    seen = set[int]()
+
+    class Once(Bank):
+        def on_message(self, sender: pg.Peer, amount: int, cx: pg.Context) -> None:
+            self.balance += amount * (amount not in seen)
+            seen.add(amount)
+
+    lab = bank(Once).but(at_rest=[lambda world: world.peers[1].state.balance == 10])
+    for found in (search(method, lab, "copied") for _ in range(2)):
+        assert found.broken is None and "`seen` changed" in str(found.gaps), found
+
+
+@both
+def test_a_search_warns_of_what_only_it_can_keep_over_a_crash(method: str) -> None:
+    class Keeps(Bank):
+        survives, note = ("balance", "note"), 0j
+
+        def on_command(self, amount: int, cx: pg.Context) -> None:
+            self.note = 3j
+
+    with pytest.warns(UserWarning, match="`note` in `survives` cannot be serialized"):
+        assert not search(method, bank(Keeps), "crash")
+
+
+class Trusts(pg.Protocol):
+    """Trusts a reply of any age. A timer fires every `beat`, and counts up to `limit`."""
+
+    beat, limit = 0.0, 0
+
+    def start(self, cx: pg.Context) -> None:
+        self.age = self.beats = 0
+        if self.beat:
+            cx.wake_in(self.beat)
+
+    def on_timer(self, timer: None, cx: pg.Context) -> None:
+        self.beats = min(self.beats + 1, self.limit)
+        cx.wake_in(self.beat)
+
+    def on_command(self, command: None, cx: pg.Context) -> None:
+        cx.send(1, cx.now)
+
+    def on_message(self, sender: pg.Peer, sent: float, cx: pg.Context) -> None:
+        if cx.me == 1:
+            cx.send(0, sent)
+        else:
+            self.age = cx.now - sent
+
+
+def is_fresh(world: pg.World) -> bool:
+    return world.peers[0].state.age <= 5
+
+
+STALE = pg.Scenario(Trusts, peers=2, asks=[pg.ask(0, None)], invariants=[is_fresh])
+
+
+@pytest.mark.parametrize("beat", [0.1, 1.0])
+def test_a_timer_without_an_effect_holds_up_no_delay(beat: float, tmp_path: Path) -> None:
+    lab = STALE.but(parameters={"beat": beat})
+    found = lab.hunt(runs=200, max_faults=0)
+    assert found.broken and not found.gaps and "timer" not in {it["what"] for it in found.path}
+    assert lab.recheck(found.save(tmp_path / "case.json")).path == found.path
+    assert found.run.count("kind == sent") == 2
+
+
+@pytest.mark.parametrize("limit", [0, 3])
+def test_a_recheck_keeps_a_delay_although_timers_now_fall_into_it(limit: int) -> None:
+    found = STALE.hunt(runs=200, max_faults=0)
+    assert STALE.but(parameters={"beat": 0.5, "limit": limit}).recheck(found).broken
+
+
+def test_a_delay_fires_no_timer_that_has_an_effect() -> None:
+    lab = STALE.but(parameters={"beat": 1.0, "limit": 10**9})
+    never_late = lab.but(invariants=[lambda world: world.peers[0].state.age < 1])
+    assert not never_late.hunt(runs=200, max_faults=0).broken
+
+
+@both
 def test_a_counterexample_crosses_a_process_pool(method: str, tmp_path: Path) -> None:
     found = search(method, bank(Bank), "copied")
     copy = pickle.loads(pickle.dumps(found))

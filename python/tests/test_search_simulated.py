@@ -202,6 +202,19 @@ def test_a_memory_that_no_search_can_see_accuses_no_built_in_protocol() -> None:
     assert found.broken is None and not found.decided and "does not repeat" in found.gaps[-1]
 
 
+def test_what_earlier_runs_have_left_in_a_variable_accuses_no_class() -> None:
+    restarted = set[int]()
+
+    class Notes(pg.Kademlia):
+        def restart(self, cx: pg.Context) -> None:
+            super().restart(cx)
+            assert cx.me.number not in restarted
+            restarted.add(cx.me.number)
+
+    found = pg.Scenario(Notes, peers=4, duration=20).hunt(runs=12, kinds=["crash"], max_faults=1)
+    assert not found.decided and "fails only once" in found.gaps[0]
+
+
 def test_a_hunt_repeats_a_run_with_faults() -> None:
     seen = []
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib.util
+import re
 import sys
 from pathlib import Path
 from types import ModuleType
@@ -99,6 +100,7 @@ FILE = "pathlib.Path(f'vote-{cx.me}')"
 LOSSY = "class Box:\n vote = None\n def __getstate__(self): return {}"
 CLOSURE = "def box():\n cell = [None]\n return lambda: cell"
 CACHED = "@functools.cache\ndef cell(peer): return [None]"
+CLOCKS = "import sys, time\nfrom datetime import datetime\ndef stamp(): return time.strftime('%X')"
 STYLES = {
     "plain": Style(),
     "sentinel": marker("NOBODY", "NOBODY = object()"),
@@ -133,6 +135,9 @@ STYLES = {
     "last entry": logged("LAST[cx.me] = sender; print(LAST)", head="LAST = {}"),
     "print with the time": logged("print(f'{time.time():.3f}', sender)", head="import time"),
     "log with the time": logged("LOG.append((time.time(), sender))", head="import time; LOG = []"),
+    "print with cx.now": logged("print(f'[{cx.now:.2f}]', sender); cx.step('vote', at=cx.now)"),
+    "time in a variable": logged("at = datetime.now(); print(at.isoformat())", head=CLOCKS),
+    "time from a helper": logged("sys.stderr.write(f'{stamp()} {sender}')", head=CLOCKS),
     "installed package": Style(is_installed=True),
 }
 
@@ -304,6 +309,39 @@ def test_the_grader_keeps_a_property_over_a_crash(tmp_path: Path) -> None:
     assert "assert 20 <= 10" in says and says.count("p1 crashes") == 1
 
 
+DRAWS = """
+import random
+import peerglass as pg
+class Draws(pg.Protocol):
+    def on_command(self, command, cx):
+        cx.wake_in(1 + random.random())
+        self.is_wrong = random.random() < {}
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("search", "chance", "says"),
+    [("check(0)", 0.002, "only one sequence"), ("hunt(runs=20)", 0, ""), ("hunt()", 0.05, "viol")],
+)
+def test_the_grader_treats_the_global_rng_as_any_search_does(
+    search: str, chance: float, says: str, tmp_path: Path
+) -> None:
+    folder = layout.new(tmp_path / "blank")
+    (folder / "hidden/reference.py").unlink()
+    (folder / "hidden/test_hidden.py").unlink()
+    (folder / "test_open.py").write_text(f"""
+import peerglass as pg
+from solution import Draws
+def right(world): assert not getattr(world.peers[0].state, "is_wrong", False), "wrong"
+def test_it():
+    lab = pg.Scenario(Draws, peers=1, asks=[pg.ask(0, 0)], invariants=[right])
+    assert not (found := lab.{search}), found
+""")
+    outcome = graded(warm(folder), tmp_path, DRAWS.format(chance))
+    assert says in outcome.says and bool(says) == bool(outcome.says), outcome.says
+
+
 RARE = """
 import peerglass as pg
 NOBODY, ORDER = object(), [2, 5, 4, 1, 3]  # The sample of confirmed runs lacks this order.
@@ -344,6 +382,9 @@ LOG, SEEN, CALLS, OTHER = [0], {{0: 0}}, {{0: print}}, []
 
 class Uses(pg.Protocol):
     def error(self, value): self.value = value
+    def renew(self, cx):
+        for _ in "a":
+            self.value = cx.now
     def on_command(self, command, cx):
         LOG.append(1); SEEN[len(SEEN)] = 1; CALLS[len(CALLS)] = print; OTHER.append(1)
         {}
@@ -369,6 +410,20 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("SEEN", "self.any = SEEN[1] = bool(SEEN)"),
         ("SEEN", "SEEN[1], self.any = 1, bool(SEEN)"),
         ("CALLS", "CALLS[0]()"),
+        ("LOG", "[cx.step('one') for _ in LOG[:1]]"),
+        ("LOG", "for it in LOG[:1]: print(it)"),
+        ("cx.now", "print(self.renew(cx))"),
+        ("cx.now", "print(self.error(cx.now))"),
+        ("cx.now", "print(f'{self.error(cx.now)}')"),
+        ("cx.now", "result = self.error(cx.now); print(result)"),
+        ("cx.now", "now = cx.now; print(now); self.at = now"),
+        ("cx.now", "now = cx.now; print(now); (lambda: self.error(now))()"),
+        ("cx.now", "print(now := cx.now); self.at = now"),
+        ("cx.now", "print(self.error(1) if cx.now > 5 else 0)"),
+        ("cx.now", "self.at = 0; self.at += cx.now"),
+        ("cx.now", "cx.emit('vote', at=cx.now)"),
+        ("cx.now", "import io; self.disk = io.StringIO(); self.disk.write(str(cx.now))"),
+        ("cx.now", "self.at = at = []; at.append(cx.now)"),
         ("time.time", "self.error(time.time() > 0)"),
         ("time.time", "self.times = []; self.times.append(time.time() > 0)"),
         ("time.time", "print(1); self.is_late = time.time() > 0"),
@@ -378,7 +433,7 @@ def test_what_a_handler_reads_is_no_log(
     name: str, statement: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     gaps = imported(USES.format(statement), tmp_path / "src", monkeypatch).lab.check(0).gaps
-    assert f"`{name}`" in str(gaps) and "`OTHER`" not in str(gaps), gaps
+    assert re.search(rf"[`(]{name}[`)]", str(gaps)) and "`OTHER`" not in str(gaps), gaps
 
 
 READERS = """

@@ -131,6 +131,33 @@ def test_state_that_outlasts_a_run_is_a_gap() -> None:
     assert "keeps state between runs" in gap and "reaches line" in gap
 
 
+@pytest.mark.parametrize("is_caught", [False, True])
+def test_a_failing_finally_hides_no_assertion_of_a_handler(is_caught: bool) -> None:
+    def cleans_up(message: Any) -> None:
+        try:
+            assert message.value, "empty"
+        finally:
+            del busy[message.value]
+
+    def refuses(message: Any) -> None:
+        try:
+            assert message.value, "empty"
+        except AssertionError:
+            del busy[message.value]
+
+    async def shop(peer: Any) -> None:
+        peer.on("order")(refuses if is_caught else cleans_up)
+        await peer.run()
+
+    async def test(world: World) -> None:
+        world.start("shop", shop)
+        await world.open("alice").send(world.introduce("alice", "shop"), 0, topic="order")
+        await asyncio.sleep(1)
+
+    busy: dict[int, bool] = {}
+    assert ("empty" in str(World.hunt(test, runs=1, max_faults=0).broken)) != is_caught
+
+
 def test_state_that_only_a_recovery_keeps_is_a_gap() -> None:
     async def test(world: World) -> None:
         async def application(_: object) -> None:

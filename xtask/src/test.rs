@@ -2,7 +2,8 @@
 //!
 //! Every phase runs even if an earlier one fails. The output ends with the costliest tests, the
 //! time of each phase, the failures, and the line `N passed, N failed`, followed by `, N skipped`
-//! if this machine lacks a prerequisite. In CI (`CI=true`), that is a failure.
+//! if this machine lacks a prerequisite. In CI (`CI=true`), that is a failure, except for the
+//! WebAssembly target, which only rustup can add.
 
 mod changes;
 mod debian;

@@ -16,6 +16,7 @@
 //! | `burst` | limits the messages that arrive in a row |
 //! | `explorer` | makes the short runs, which are the majority |
 //! | `strategy` | chooses the events of a run |
+//! | `delay` | lets time pass while messages are in flight |
 //! | `corpus` | the rarely seen states from which later runs start |
 //! | `timeline` | makes the runs that last as long as the scenario |
 //! | `sweep` | makes the last runs of a short search, each with one fault of a message |
@@ -29,6 +30,7 @@ mod burst;
 mod conclusion;
 mod corpus;
 mod cycle;
+mod delay;
 mod explorer;
 mod options;
 pub(crate) mod recheck;

@@ -8,6 +8,7 @@ use peerglass_core::{Key, Rng, Value};
 use pyo3::exceptions::PyTypeError;
 use pyo3::intern;
 use pyo3::prelude::*;
+use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyBytes, PyDict, PyFrozenSet, PyInt, PyList, PyRange, PySet, PyString, PyTuple};
 
 use crate::class::Class;
@@ -59,6 +60,8 @@ pub(crate) struct Context {
     /// Whether steps are recorded.
     pub(crate) is_watched: bool,
     pub(crate) has_read_clock: bool,
+    /// Whether a reading that is only logged leaves `has_read_clock` unset.
+    pub(crate) ignores_logging: bool,
     /// Whether the handler has returned. Further effects are rejected.
     pub(crate) is_over: bool,
     pub(crate) effects: Vec<Effect>,
@@ -76,6 +79,7 @@ impl Context {
             ask: None,
             is_watched: false,
             has_read_clock: false,
+            ignores_logging: false,
             is_over: false,
             effects: Vec::new(),
             randomness,
@@ -182,8 +186,18 @@ impl Context {
 
     /// The peer's clock, in seconds.
     #[getter]
-    fn now(&mut self) -> f64 {
-        self.has_read_clock = true;
+    fn now(&mut self, py: Python<'_>) -> PyResult<f64> {
+        static IS_LOGGED: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        let is_logged = || IS_LOGGED.import(py, "peerglass._search.logs", "is_logged");
+        let is_logged = self.ignores_logging && is_logged()?.call0()?.is_truthy()?;
+        self.has_read_clock |= !is_logged;
+        Ok(self.now.as_secs_f64())
+    }
+
+    /// The clock for a graded solution whose own process has found that it only logs the time.
+    #[getter]
+    fn _logged_now(&mut self) -> f64 {
+        self.has_read_clock |= !self.ignores_logging;
         self.now.as_secs_f64()
     }
 

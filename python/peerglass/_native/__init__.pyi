@@ -326,6 +326,8 @@ class Context:
     @property
     def now(self) -> float:
         """The peer's clock, in seconds."""
+    @property
+    def _logged_now(self) -> float: ...
     def send(self, to: Peer | int, message: Any, *, size: int = 0) -> None:
         """Sends a message: an instance of a `@message` class, or any plain value.
 

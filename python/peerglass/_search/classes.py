@@ -14,7 +14,7 @@ from peerglass._outcome import Setup
 from peerglass._scenario import arguments
 from peerglass._scenario.resolved import Resolved
 from peerglass._search import Request, counterexample, probes, workloads
-from peerglass._search.invariants import Watch, name_of
+from peerglass._search.invariants import Traces, Watch, name_of
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass._search.story import in_lines
 from peerglass.found import OF_HANDLER, duration_in_words
@@ -37,12 +37,14 @@ Keys = Mapping[str, Any]
 def search(
     scenario: Resolved, request: Request, protocol: Setup, keys: Keys, model: Keys
 ) -> Result:
-    commands, watch = workloads.plan(scenario, request, protocol.commands), Watch([request.goal])
+    commands = workloads.plan(scenario, request, protocol.commands)
+    watch = Watch([request.goal], protocol.classes)
     _complete(request, scenario, protocol, keys)
     always, at_rest = watch.observing(protocol.invariants), watch.observing(protocol.at_rest)
     protocol = protocol._replace(commands=commands, invariants=always, at_rest=at_rest)
     try:
-        result = _confirmed(scenario, request, protocol, watch)
+        with Traces(protocol.classes).noted():
+            result = _confirmed(scenario, request, protocol, watch)
     finally:
         watch.end_search()
         protocol.outcome.warn_of_spared()
@@ -68,7 +70,7 @@ def _complete(request: Request, scenario: Resolved, protocol: Setup, keys: Keys)
     arguments.warn_of_unused(given, unused, why, stacklevel=7 if name == "recheck" else 6)
     request.is_max_min = network.get("bandwidth") == "max-min"
     duration = min(units.nanoseconds(keys["duration"]), 2**63)
-    is_graded = bool(probes.stand_ins(protocol.classes))
+    is_graded = bool(probes.remote(protocol.classes))
     is_cut_early = is_graded and "duration" not in scenario.keys
     request.duration = duration, _GRADED_RUN_EVENTS if is_cut_early else _LONG_RUN_EVENTS
     request.ask_times = [(units.nanoseconds(it.at), it.peer) for _, it in request.asks]
@@ -147,7 +149,7 @@ def _attempt(scenario: Resolved, request: Request, protocol: Setup) -> Result:
 
 def _remedy(finding: Finding, protocol: Setup) -> str | None:
     error, has_crashed = finding.raised, any(it["what"] == "crash" for it in finding.path)
-    if getattr(error, LACKS_COPIES, False) and not probes.stand_ins(protocol.classes):
+    if getattr(error, LACKS_COPIES, False) and not probes.remote(protocol.classes):
         return "`hunt` needs no copy of a state, nor does `check` with a bound on `events`"
     if has_crashed and isinstance(error, AttributeError) and OF_HANDLER not in vars(error):
         return "a crashed peer keeps only `survives`: check `peer.up` in the invariant"

@@ -110,11 +110,11 @@ def resetting(invariants: Iterable[Any]) -> Iterator[Callable[[], None]]:
 
 
 class _Variables:
-    """A snapshot of all that an invariant reads besides the world."""
+    """A snapshot of all that an invariant reads besides the world, or a class besides `self`."""
 
-    def __init__(self, invariant: Any) -> None:
+    def __init__(self, invariant: Any, most: int = _MAX_VALUES) -> None:
         self.invariant, self.name = invariant, name_of(invariant)
-        self.snapshot = [(place, place.read()) for place in _places(invariant, _MAX_VALUES)]
+        self.snapshot = [(place, place.read()) for place in _places(invariant, most)]
         self.initial = [(place, _initial(place, contents)) for place, contents in self.snapshot]
         """The same without what simulations have left."""
         self.has_excused = False
@@ -162,8 +162,9 @@ def _write(snapshot: Iterable[tuple[Place, Contents]]) -> None:
 class Watch:
     """The variables of the invariants of one search, and those among them that are `memories`."""
 
-    def __init__(self, invariants: Iterable[Any]) -> None:
+    def __init__(self, invariants: Iterable[Any], protocols: Iterable[type] = ()) -> None:
         self.watched = [_Variables(it) for it in invariants if it is not None]
+        self._of_handlers = [_Variables(it, _MAX_SIMULATED_VALUES) for it in protocols]
         self.memories: list[_Variables] = []
         self._is_isolated = False
 
@@ -178,8 +179,8 @@ class Watch:
         return [*invariants, observer] if own else []
 
     def isolate(self) -> Callable[[], None]:
-        """Lets the invariants see a run as their first, until the returned function is called."""
-        undo, self._is_isolated = _set_aside(self.watched), True
+        """Lets invariants and handlers see a run as their first, and returns the undoing."""
+        undo, self._is_isolated = _set_aside([*self.watched, *self._of_handlers]), True
         return lambda: undo() or setattr(self, "_is_isolated", False)
 
     def finds_memories(self, result: Result) -> bool:
@@ -334,11 +335,11 @@ def _parts(value: Any) -> list[Any]:
 
 
 def _functions(invariant: Any) -> list[FunctionType]:
-    """Returns the user's code behind an invariant, with what that calls in its module."""
+    """Returns the user's code behind an invariant or a class, with what that calls in its module."""
     while isinstance(invariant, functools.partial):
         invariant = invariant.func
+    bases = invariant.__mro__ if type(invariant) in _PLAIN_METACLASSES else ()
     code = invariant if inspect.isroutine(invariant) else type(invariant).__call__
-    first = probes.function_of(code)
-    is_users = isinstance(first, FunctionType) and is_users_module(first.__module__)
-    used = probes.used_by([first] if is_users else [])
-    return [it for it in used if isinstance(it, FunctionType)]
+    first = bases or [probes.function_of(code)]
+    own = [it for it in first if isinstance(it, probes.Owner) and is_users_module(it.__module__)]
+    return [it for it in probes.used_by(own) if isinstance(it, FunctionType)]

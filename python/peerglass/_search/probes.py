@@ -27,6 +27,8 @@ from peerglass._search.system_inputs import Owner, watching
 from peerglass._world.frames import is_users_module
 from peerglass.protocol import Protocol
 
+_CHANNEL = "__peerglass_channel__"
+"""The attribute of the grader's stand-in for a class, whose code is in the solution's process."""
 _CACHE = type(functools.cache(len))
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
@@ -186,9 +188,8 @@ def system_inputs(protocols: Classes) -> Iterator[set[str]]:
     """Yields a set that gets a gap for each clock and RNG of the system that the block reads."""
     gaps: set[str] = set()
     with contextlib.ExitStack() as stack:
-        if remote := stand_ins(protocols):
-            request = vars(remote[0])["__peerglass_channel__"].request
-            request("watch", remote)
+        if request := remote(protocols):
+            request("watch", [it for it in _own_classes(protocols) if _CHANNEL in vars(it)])
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
         stack.enter_context(watching(used_by(_own_classes(protocols)), gaps))
         yield gaps
@@ -203,9 +204,10 @@ def our_private_names(protocols: Classes) -> set[str]:
     }
 
 
-def stand_ins(protocols: Classes) -> list[type]:
-    """Returns the grader's stand-ins among the classes. Their code is in the solution's process."""
-    return [of for of in _own_classes(protocols) if "__peerglass_channel__" in vars(of)]
+def remote(protocols: Classes) -> Any:
+    """Returns the function that makes a request of the solution's process, if they run there."""
+    channels = (vars(of).get(_CHANNEL) for of in _own_classes(protocols))
+    return next((it.request for it in channels if it is not None), None)
 
 
 def _variables(owner: type | FunctionType) -> dict[str, Any]:

@@ -14,6 +14,7 @@ import tomllib
 import warnings
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import partial
 from time import monotonic
@@ -23,7 +24,7 @@ from peerglass import _native
 from peerglass._scenario.resolved import Resolved
 from peerglass._search import Request
 from peerglass._search.case import Case, as_text
-from peerglass._search.invariants import resetting
+from peerglass._search.invariants import Watch, resetting
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass.protocol import InvariantViolated
 from peerglass.run import Run
@@ -129,6 +130,7 @@ class _Runs:
     _again: Callable[[int, list[Table]], str]
     count: int = 0
     failure: _Trial | None = None
+    _handlers: Watch = field(init=False)
     _sample: list[_Trial] = field(default_factory=list[_Trial])
     """The first run, the tenth, the hundredth and so on."""
     _has_logged: bool = False
@@ -136,6 +138,9 @@ class _Runs:
     """Why `at_rest` had no verdict, by seed."""
     _overdue: int | None = None
     """The seed of the run that the time limit has ended."""
+
+    def __post_init__(self) -> None:
+        self._handlers = Watch((), filter(None, [self._scenario.protocol]))
 
     def fails(self, seed: int, faults: list[Table] | str) -> bool:
         """Makes a run, whose faults may be TOML. After a failure, only one of its type counts."""
@@ -194,9 +199,13 @@ class _Runs:
             if again.error or (keys and not found):
                 how = "fails" if again.error else f"has another `{keys[0]}` in its summary"
                 return f"the run with seed {run.seed} passes, and {how} when it is repeated"
-        if found and found.error and not self.fails(found.seed, found.faults):
-            return f"the run with seed {found.seed} fails only once ({summary(found.error)})"
-        return None
+        if not (found and found.error):
+            return None
+        with ExitStack() as undo:
+            undo.callback(self._handlers.isolate())
+            recurs = self.fails(found.seed, found.faults)
+        once = f"the run with seed {found.seed} fails only once ({summary(found.error)})"
+        return None if recurs else once
 
     def _run(self, seed: int, faults: list[Table], seconds: float = math.inf) -> _Trial:
         self._reset()

@@ -20,7 +20,7 @@ from peerglass._native import PeerglassError
 from peerglass._search.result import add_note
 from peerglass._world.frames import Signature, is_deliberate, leaves, signature
 from peerglass._world.process import Process
-from peerglass._world.unwinding import pending_exceptions
+from peerglass._world.unwinding import pending_exceptions, replaced_exceptions
 
 
 class _Origin(NamedTuple):
@@ -131,7 +131,8 @@ class Failures:
 
 def mistakes_in(error: BaseException) -> list[BaseException]:
     """Returns those parts of an exception that no program raises on purpose."""
-    return [it for it in leaves(error) if isinstance(it, AssertionError | NameError)]
+    parts = (it for raised in (*replaced_exceptions(error), error) for it in leaves(raised))
+    return [it for it in parts if isinstance(it, AssertionError | NameError)]
 
 
 def is_unretrieved(future: asyncio.Future[Any]) -> bool:

@@ -33,7 +33,7 @@ from typing import Any
 from peerglass._global_rngs import WorldRngs
 from peerglass._world.frames import is_system, is_users
 from peerglass._world.loop import _Loop
-from peerglass._world.patches import Aliases, Patch, members, patched, type_modified
+from peerglass._world.patches import Aliases, Patch, patched
 from peerglass._world.resources import OPEN_PATCHES
 
 _TICK = 2**-20
@@ -119,8 +119,9 @@ class Inputs:
                 with outside():
                     self._date, self._uptime = math.ceil(time.time()), math.ceil(time.monotonic())
             self.cover(vars(sys.modules["__main__"]))
+        aliases = self._aliases.values()
         # Its lock also keeps the worlds of other threads from undoing the patches.
-        with self._rngs, _replacing(self), _installed(*self._aliases.values()):
+        with self._rngs, _replacing(self), patched(_patches(len(sys.modules)), *aliases):
             yield
 
     def monotonic(self) -> float:
@@ -219,16 +220,6 @@ class _Simulated:
         return self._real(*arguments, **keywords)
 
 
-@contextmanager
-def _installed(*more: list[Patch]) -> Iterator[None]:
-    try:
-        with patched(_patches(len(sys.modules)), *more):
-            type_modified(date)
-            yield
-    finally:
-        type_modified(date)
-
-
 _sleep, _strftime, _localtime, _seed = time.sleep, time.strftime, time.localtime, random.Random.seed
 _perf_counter = time.perf_counter
 
@@ -285,9 +276,9 @@ def _fixed_patches() -> Iterator[Patch]:
             vars(module), name, real, _REPLACEMENTS.setdefault(real, _Simulated(real, simulated))
         )
     for kind, name, simulated in _CLASS_METHODS:
-        method = _Simulated(real := members(kind)[name], simulated)
+        method = _Simulated(real := vars(kind)[name], simulated)
         _REPLACEMENTS[getattr(kind, name)] = MethodType(method, kind)
-        yield Patch(members(kind), name, real, classmethod(method))
+        yield Patch(kind, name, real, classmethod(method))
     seed = _Simulated(_seed, _seeded)
     yield Patch(random.Random, "seed", _seed, lambda *arguments, **named: seed(*arguments, **named))
     yield Patch(random, "seed", random.seed, MethodType(seed, random.seed.__self__))

@@ -6,18 +6,12 @@ import ctypes
 import gc
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from types import BuiltinFunctionType, FunctionType
+from datetime import date, datetime
+from types import BuiltinFunctionType, FunctionType, MethodType
 from typing import Any, NamedTuple
 
-
-def members(kind: type) -> dict[str, Any]:
-    """Returns the dictionary of an immutable class. A subclass would break `pickle` and `is`."""
-    return gc.get_referents(vars(kind))[0]
-
-
-def type_modified(kind: type) -> None:
-    """Drops the cached attributes of a class and its subclasses, after a write to its `members`."""
-    ctypes.pythonapi.PyType_Modified(ctypes.py_object(kind))
+DATES = (date, datetime)
+"""These classes are immutable, and subclasses in their place would break `pickle` and `is`."""
 
 
 class Patch(NamedTuple):
@@ -29,12 +23,19 @@ class Patch(NamedTuple):
 
     def swap(self, old: Any, new: Any) -> bool:
         """Sets `new` unless `old` has been replaced, such as by the user's mock."""
-        if isinstance(self.owner, dict):
-            if is_there := self.owner.get(self.name) is old:
-                self.owner[self.name] = new
-        elif is_there := getattr(self.owner, self.name, None) is old:
-            setattr(self.owner, self.name, new)
-        return is_there
+        owner, name = self.owner, self.name
+        table = owner if isinstance(owner, dict) else vars(owner) if isinstance(owner, type) else {}
+        if (table.get(name) if table else getattr(owner, name, None)) is not old:
+            return False
+        if isinstance(owner, dict):
+            owner[name] = new
+        elif any(owner is it for it in DATES):
+            gc.get_referents(table)[0][name] = new
+            # Python caches the attributes of a class and its subclasses.
+            ctypes.pythonapi.PyType_Modified(ctypes.py_object(owner))
+        else:
+            setattr(owner, name, new)
+        return True
 
 
 @contextmanager
@@ -56,33 +57,42 @@ class Aliases:
 
     def in_module(self, namespace: dict[str, Any]) -> Iterator[Patch]:
         """Yields those among a module's globals, and in the classes and functions it defines."""
-        yield from self._among(namespace, namespace)
+        yield from self.among(namespace, namespace)
         module = namespace.get("__name__")
         # `isinstance` would wake the lazy proxies that some packages export.
         for value in list(namespace.values()):
-            if type(value) is FunctionType and value.__globals__ is namespace:
-                yield from self._in_function(value)
-            elif issubclass(type(value), type) and vars(value).get("__module__") == module:
-                yield from self._among(value, vars(value))
-                for member in list(vars(value).values()):
-                    if type(member) is FunctionType:
-                        yield from self._in_function(member)
+            is_function = type(value) is FunctionType and value.__globals__ is namespace
+            is_class = issubclass(type(value), type) and vars(value).get("__module__") == module
+            if is_function or is_class:
+                yield from self.in_definition(value)
+
+    def in_definition(self, definition: type | FunctionType) -> Iterator[Patch]:
+        """Yields those in a function, or in a class and its methods."""
+        members = dict(vars(definition)) if isinstance(definition, type) else {}
+        yield from self.among(definition, members)
+        for it in (definition, *members.values()):
+            if type(it) is FunctionType:
+                yield from self._in_function(it)
 
     def _in_function(self, function: FunctionType) -> Iterator[Patch]:
         """Yields those in defaults and closures, which hold a dataclass's `default_factory`."""
         if (defaults := function.__defaults__) and any(map(self._replacement, defaults)):
             replaced = tuple(self._replacement(it) or it for it in defaults)
             yield Patch(function, "__defaults__", defaults, replaced)
-        yield from self._among(function.__kwdefaults__, function.__kwdefaults__ or {})
+        yield from self.among(function.__kwdefaults__, function.__kwdefaults__ or {})
         for cell in function.__closure__ or ():
             with suppress(ValueError):  # The cell is empty.
-                yield from self._among(cell, {"cell_contents": cell.cell_contents})
+                yield from self.among(cell, {"cell_contents": cell.cell_contents})
 
-    def _among(self, owner: Any, values: Mapping[str, Any]) -> Iterator[Patch]:
+    def among(self, owner: Any, values: Mapping[str, Any]) -> Iterator[Patch]:
         for name, value in list(values.items()):
             if replacement := self._replacement(value):
                 yield Patch(owner, name, value, replacement)
 
     def _replacement(self, value: object) -> Any:
-        is_function = type(value) is BuiltinFunctionType or type(value) is FunctionType
+        if type(value) is staticmethod:
+            return self._replacement(value.__func__)
+        is_function = any(
+            type(value) is it for it in (BuiltinFunctionType, FunctionType, MethodType)
+        )
         return self._replacements.get(value) if is_function else None

@@ -1,4 +1,4 @@
-"""Finds the exceptions that have not left a task yet, because its clean-up still waits."""
+"""Finds the exceptions that a clean-up holds back, because it still waits or has failed itself."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import ast
 import asyncio
 import gc
 import linecache
+import traceback
 from collections.abc import Iterator
 from types import FrameType
 from typing import Any
@@ -19,17 +20,26 @@ def pending_exceptions(task: asyncio.Task[Any]) -> Iterator[BaseException]:
             yield from frame.f_locals["self"]._errors
         # Only the garbage collector is told a coroutine's current exception, as its last referent.
         current = gc.get_referents(coroutine)[-1]
-        if coroutine.cr_await and isinstance(current, Exception) and not _may_have_caught(frame):
+        is_unwinding = coroutine.cr_await and isinstance(current, Exception)
+        if is_unwinding and not _may_have_caught(frame, frame.f_lineno):
             yield current
         coroutine = coroutine.cr_await
 
 
-def _may_have_caught(frame: FrameType) -> bool:
-    """Returns whether a frame waits in an `except` clause, or has no source that would tell."""
+def replaced_exceptions(error: BaseException) -> Iterator[BaseException]:
+    """Yields those in whose place a `finally` or an `__exit__` has raised `error`."""
+    lines = dict(traceback.walk_tb(error.__traceback__))
+    if (earlier := error.__context__) and earlier.__traceback__:
+        frame = earlier.__traceback__.tb_frame
+        if frame in lines and not _may_have_caught(frame, lines[frame]):
+            yield from (earlier, *replaced_exceptions(earlier))
+
+
+def _may_have_caught(frame: FrameType, line: int) -> bool:
+    """Returns whether a line is in an `except` clause, or has no source that would tell."""
     try:
         module = ast.parse("".join(linecache.getlines(frame.f_code.co_filename, frame.f_globals)))
     except SyntaxError:
         return True
     clauses = (it for it in ast.walk(module) if isinstance(it, ast.ExceptHandler))
-    line = frame.f_lineno
     return not module.body or any(it.lineno <= line <= (it.end_lineno or line) for it in clauses)

@@ -57,6 +57,8 @@ class Client(Channel):
 
     def perform(self, operation: str, arguments: tuple[Any, ...]) -> Any:
         match operation, arguments:
+            case "cx", (Context() as cx, "_logged_now", _, _):
+                return cx._logged_now
             case "cx", (Context() as cx, str(name), values, keywords) if name[0] != "_":
                 member = getattr(cx, name)
                 is_property = name in ("now", "peers", "neighbours", "ask")

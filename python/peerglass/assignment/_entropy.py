@@ -14,12 +14,13 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
-from datetime import datetime
+from datetime import UTC, datetime
 from types import MethodType
 from typing import Any
 
 from peerglass._scenario import unused_seed
-from peerglass._world.patches import members, type_modified
+from peerglass._search.system_inputs import CLOCKS
+from peerglass._world.patches import Patch
 
 _START_NS, _TICK_NS = 1_735_689_600 * 10**9, 10**6
 
@@ -33,6 +34,11 @@ def seeded(label: str) -> Iterator[None]:
     def urandom(size: int, /) -> bytes:
         return entropy.randbytes(size)
 
+    @functools.wraps(getattr(os, "getrandom", os.urandom))
+    def getrandom(size: int, flags: int = 0) -> bytes:
+        return entropy.randbytes(size)
+
+    @functools.wraps(real_seed)
     def seed(rng: random.Random, a: Any = None, version: int = 2) -> None:
         real_seed(rng, entropy.getrandbits(128) if a is None else a, version)
 
@@ -40,6 +46,7 @@ def seeded(label: str) -> Iterator[None]:
         for owner, name, replacement in [
             (os, "urandom", urandom),
             (random, "_urandom", urandom),
+            *[(os, "getrandom", getrandom)] * hasattr(os, "getrandom"),
             (random.Random, "seed", seed),
             (random, "seed", MethodType(seed, random.seed.__self__)),
         ]:
@@ -60,14 +67,26 @@ def seeded(label: str) -> Iterator[None]:
 
 def replace_clocks() -> None:
     """Makes the clocks of this process begin in 2025, and advance only when they are read."""
-    ticks = itertools.count(_START_NS, _TICK_NS)
-    for name in ("time", "monotonic", "perf_counter"):
-        for unit, read in [("", lambda: next(ticks) / 1e9), ("_ns", lambda: next(ticks))]:
-            setattr(time, name + unit, functools.wraps(getattr(time, name + unit))(read))
+    ticks, real = itertools.count(_START_NS, _TICK_NS), dict(vars(time))
 
-    @functools.wraps(datetime.now)
-    def now(kind: type[datetime], tz: Any = None) -> datetime:
-        return kind.fromtimestamp(time.time(), tz)
+    def now() -> float:
+        return next(ticks) / 1e9
 
-    members(datetime)["now"] = classmethod(now)
-    type_modified(datetime)
+    def of_now(name: str) -> Any:
+        return lambda when=None: real[name](now() if when is None else when)
+
+    replacements: dict[str, Any] = {
+        **{name: lambda *_: now() for name in CLOCKS},
+        **{f"{name}_ns": lambda *_: next(ticks) for name in CLOCKS},
+        **{name: of_now(name) for name in ("localtime", "gmtime", "ctime")},
+        "asctime": lambda when=None: real["asctime"](when or real["localtime"](now())),
+        "strftime": lambda how, when=None: real["strftime"](how, when or real["localtime"](now())),
+    }
+    for name in replacements.keys() & real.keys():
+        setattr(time, name, functools.wraps(real[name])(replacements[name]))
+    for name, method in [
+        ("now", lambda kind, tz=None: kind.fromtimestamp(now(), tz)),
+        ("utcnow", lambda kind: kind.fromtimestamp(now(), UTC).replace(tzinfo=None)),
+    ]:
+        patch = Patch(datetime, name, vars(datetime)[name], classmethod(method))
+        patch.swap(patch.real, patch.replacement)

@@ -21,8 +21,9 @@ from types import FrameType, ModuleType
 from typing import IO, Any, NoReturn
 
 from peerglass import slips
+from peerglass._global_rngs import SearchRngs
 from peerglass._native import Peer, PeerglassError, as_field
-from peerglass._search import probes
+from peerglass._search import logs, probes
 from peerglass.assignment import _entropy, _failure, _limits, _proxies, _sandbox
 from peerglass.assignment._causes import Cause, Failure
 from peerglass.assignment._channel import Channel
@@ -43,6 +44,7 @@ class Host(Channel):
         self._file = file
         self._check = functools.cache(slips.refuse)
         self._watches: list[tuple[ExitStack, set[str]]] = []
+        self._rngs: SearchRngs | None = None
         self.module = ModuleType("solution")
         self._requests = 0
         self._serving: int | None = None
@@ -110,10 +112,13 @@ class Host(Channel):
     _do_next = _do_method
 
     def _do_seed(self, seed: int) -> None:
-        random.seed(seed)
+        (self._rngs or random).seed(seed)
+
+    def _do_drawn_from(self) -> list[str]:
+        return self._rngs.drawn_from() if self._rngs else []
 
     def _do_watch(self, protocols: list[type[Protocol]]) -> None:
-        watch = ExitStack()
+        watch, self._rngs = ExitStack(), SearchRngs(protocols)
         self._watches.append((watch, watch.enter_context(probes.system_inputs(protocols))))
 
     def _do_unwatch(self) -> list[str]:
@@ -171,11 +176,15 @@ class Context:
     def __init__(self, host: Host, me: Peer) -> None:
         self._host = host
         self.me = me
+        self._times: dict[str, Any] = {}
 
-    @functools.cached_property
+    @property
     def now(self) -> Any:
-        """Asks in each call, because the checker must know whether a handler reads the clock."""
-        return self._ask("now")
+        """Asks in each call, because the checker must know whether a handler uses the clock."""
+        name = "_logged_now" if logs.is_logged(sys._getframe(1)) else "now"
+        if name not in self._times:
+            self._times[name] = self._ask(name)
+        return self._times[name]
 
     @functools.cached_property
     def peers(self) -> Any:

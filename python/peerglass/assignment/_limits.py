@@ -19,14 +19,17 @@ import contextlib
 import signal
 import sys
 import threading
-import time
+import time as _time
 from collections.abc import Callable, Iterator
-from types import FrameType
+from types import FrameType, SimpleNamespace
 
 from peerglass import _native, _platform
 from peerglass._search import Request
 from peerglass.assignment import _system
 from peerglass.assignment._causes import Cause, Failure
+
+time = SimpleNamespace(monotonic=_time.monotonic, process_time=_time.process_time)
+"""The real clocks, which `_entropy` replaces in a solution's process."""
 
 CALLS = 100_000
 """Maximum handler calls in a test."""
@@ -82,14 +85,13 @@ def progress() -> object:
 
 def stalled(seconds: int, progress: Callable[[], object], grace: int = 0) -> Check:
     """Returns a check that `progress` keeps changing. `grace` adds seconds that go unreported."""
-    monotonic = time.monotonic  # The solution's process replaces it afterwards.
-    last, cpu, elapsed = progress(), time.process_time(), monotonic()
+    last, cpu, elapsed = progress(), time.process_time(), time.monotonic()
 
     def check() -> Failure | None:
         nonlocal last, cpu, elapsed
         if (now := progress()) != last:
-            last, cpu, elapsed = now, time.process_time(), monotonic()
-        spent = max(time.process_time() - cpu, (monotonic() - elapsed) / PATIENCE)
+            last, cpu, elapsed = now, time.process_time(), time.monotonic()
+        spent = max(time.process_time() - cpu, (time.monotonic() - elapsed) / PATIENCE)
         return too_long(seconds) if spent > seconds + grace else None
 
     return check

@@ -17,7 +17,7 @@ const LEVELS: &[&str] = &[
     "_drawing _records frame pictures replay run table topology",
     "_live_peers _models history request",
     "_global_rngs _search _world found",
-    "simulation",
+    "_source_file simulation",
     "scenario",
     "experiment maelstrom node workers",
     ROOT,

@@ -254,6 +254,11 @@ impl<'r> Matcher<'r> {
         cue: &mut Cue,
     ) -> Result<(), Stop<S::Error>> {
         self.deliver_new(runner)?;
+        if let Act::Wait { nanos, is_delay } = &mut cue.act
+            && core::mem::take(is_delay)
+        {
+            *nanos = self.outlast_new_timers(runner, Duration::from_nanos(*nanos))?;
+        }
         let Some(Some(text)) = self.recorded.inputs.get(index) else {
             return Ok(());
         };
@@ -288,6 +293,29 @@ impl<'r> Matcher<'r> {
             runner.perform(Cue::new(flight.to, Act::Deliver(flight.origin), 0, 0))?;
         }
         Ok(())
+    }
+
+    /// Fires the timers that would now end a delay of this `time`. Returns its remaining nanoseconds.
+    fn outlast_new_timers<S: System>(
+        &mut self,
+        runner: &mut Runner<'_, '_, S>,
+        time: Duration,
+    ) -> Result<u64, Stop<S::Error>> {
+        let until = runner.run.now.saturating_add(time);
+        let rest = |runner: &Runner<'_, '_, S>| (until - runner.run.now).as_nanos() as u64;
+        for _ in 0..MAX_INSERTED {
+            if runner.timer_due_by(until).is_some() {
+                let (nanos, is_delay) = (rest(runner), true);
+                runner.perform(Cue::new(0, Act::Wait { nanos, is_delay }, 0, 0))?;
+            }
+            let Some((_, peer, timer)) = runner.timer_due_by(until) else {
+                return Ok(rest(runner));
+            };
+            self.differs = true;
+            runner.perform(Cue::new(peer, Act::timely(timer, true), 0, 0))?;
+            self.deliver_new(runner)?;
+        }
+        Err(Stop::Cut(Some(Gap::Duration)))
     }
 
     /// Points `origin` at the message on `link` that is most similar to `text`.

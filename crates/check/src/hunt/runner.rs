@@ -87,6 +87,8 @@ pub(super) struct Run {
 pub(super) struct Totals {
     pub(super) runs: u64,
     pub(super) steps: u64,
+    /// Those of idle timers in delays.
+    pub(super) idle_steps: u64,
     pub(super) states: usize,
     /// The handler calls made before the caches were last cleared.
     pub(super) calls: usize,
@@ -140,7 +142,7 @@ pub(super) struct Runner<'s, 'l, S: System> {
     before: Row,
     trace: Option<Trace<S>>,
     /// The steps of the current run, unless they have been offered to the `sampler`.
-    log: Vec<Taken>,
+    pub(super) log: Vec<Taken>,
     sampler: Sampler,
 }
 
@@ -385,6 +387,12 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     /// Performs `cue` if it is enabled, and returns whether it was.
     pub(super) fn perform(&mut self, mut cue: Cue) -> Result<bool, Stop<S::Error>> {
         (self.run.has_sent, self.run.has_ticked) = (false, false);
+        if let Act::Wait { nanos, is_delay } = &mut cue.act {
+            *nanos = self.pass(Duration::from_nanos(*nanos), *is_delay)?;
+            if *nanos == 0 && *is_delay {
+                return Ok(false);
+            }
+        }
         if matches!(cue.act, Act::Partition(_) | Act::Heal | Act::Wait { .. }) {
             return self.global_event(cue.act).map(|()| true);
         }
@@ -433,6 +441,17 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         }
     }
 
+    /// Lets `time` pass, and returns how many nanoseconds have. Only a delay may end earlier.
+    fn pass(&mut self, mut time: Duration, is_delay: bool) -> Result<u64, Stop<S::Error>> {
+        let start = self.run.now;
+        if is_delay {
+            time = self.fire_idle_timers(time)?;
+        }
+        self.run.now = self.run.now.saturating_add(time);
+        (0..self.run.timers.len()).for_each(|peer| self.wait(peer, time));
+        Ok((self.run.now - start).as_nanos() as u64)
+    }
+
     fn global_event(&mut self, act: Act) -> Result<(), Stop<S::Error>> {
         self.run.visits.clear();
         match &act {
@@ -440,12 +459,8 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
                 self.run.faults.count_partition(partition.is_lasting);
                 self.run.partition = Some(partition.clone());
             }
-            Act::Wait { nanos } => {
-                let time = Duration::from_nanos(*nanos);
-                self.run.now = self.run.now.saturating_add(time);
-                (0..self.run.timers.len()).for_each(|peer| self.wait(peer, time));
-            }
-            _ => self.run.partition = None,
+            Act::Heal => self.run.partition = None,
+            _ => {}
         }
         if let Some(trace) = &mut self.trace {
             trace.global_event(act.clone());
@@ -500,7 +515,7 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
     }
 
     /// Removes a timer that fires, and lets its time pass.
-    fn fire(&mut self, peer: usize, timer: usize, is_timely: bool) {
+    pub(super) fn fire(&mut self, peer: usize, timer: usize, is_timely: bool) {
         let elapsed = self.run.timers[peer].remove(timer);
         self.run.now = self.run.now.saturating_add(elapsed);
         for left in &mut self.run.timers[peer] {

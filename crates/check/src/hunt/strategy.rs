@@ -228,13 +228,11 @@ impl Strategy {
         Some(cue)
     }
 
-    /// Lets time pass, but not up to a timer: a message that is later than that is a fault.
     fn wait<S: System>(&self, runner: &Runner<'_, '_, S>, rng: &mut Rng) -> Option<Act> {
         let delay = self.delay.filter(|_| rng.chance(DELAY_CHANCE))?;
-        let timers = runner.run.timers.iter().flatten();
-        let delay = timers.map(|left| *left / 10 * 9).fold(delay, Duration::min);
-        let nanos = delay.as_nanos() as u64;
-        (nanos > 0).then_some(Act::Wait { nanos })
+        let nanos = runner.affordable_delay(delay).as_nanos() as u64;
+        let is_delay = true;
+        Some(Act::Wait { nanos, is_delay })
     }
 
     /// Returns the next timer of a peer that has just ticked.

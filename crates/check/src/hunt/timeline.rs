@@ -180,7 +180,8 @@ impl<S: System> Runner<'_, '_, S> {
     fn wait_until(&mut self, at: Duration) -> Result<(), Stop<S::Error>> {
         let nanos = u64::try_from(at.saturating_sub(self.run.now).as_nanos()).unwrap_or(u64::MAX);
         if nanos > 0 {
-            self.perform(Cue::new(0, Act::Wait { nanos }, 0, 0))?;
+            let is_delay = false;
+            self.perform(Cue::new(0, Act::Wait { nanos, is_delay }, 0, 0))?;
         }
         Ok(())
     }

@@ -85,6 +85,9 @@ pub enum Act {
     Wait {
         /// The time, in nanoseconds.
         nanos: u64,
+        /// If set, timers without an effect fire meanwhile, and any other ends the wait.
+        #[serde(rename = "delay", default, skip_serializing_if = "core::ops::Not::not")]
+        is_delay: bool,
     },
 }
 

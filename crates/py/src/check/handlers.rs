@@ -20,6 +20,7 @@ use crate::data::Data;
 use crate::error::{PeerglassError, is_interrupt};
 use crate::peer::Peer;
 use crate::protocol::{JOIN, done_event};
+use crate::simulate::warn;
 
 /// The arguments of a handler call.
 pub(super) struct Call<'a> {
@@ -257,6 +258,8 @@ impl ClassSystem {
         let py = object.py();
         let mut context = Context::new(&self.class, call.peer as u32, call.now, randomness);
         context.is_watched = call.steps.is_some();
+        // A clock makes most state spaces infinite. A hunt needs no such saving.
+        context.ignores_logging = self.is_exhaustive && !self.reads_clock;
         if let Input::Event(Event::Ask(nth)) = call.input {
             let number = self.ask_number(call.peer, nth);
             context.ask = Some(number.map_or(JOIN, |it| it as u32));
@@ -580,14 +583,18 @@ impl System for ClassSystem {
             Data::Text(name) => self.class.survives(peer as u32).contains(name),
             _ => false,
         };
-        // A serializable value is restored from its serialized form, as in the simulator. Any other
-        // value is kept unchanged.
+        // A value is restored from its serialized form, as in the simulator. That refuses any other
+        // value, which released searches have kept unchanged.
         let saved = |(name, value): &(Data, Data)| {
             let saved = Python::attach(|py| Data::of(&value.to_python(py)?, ""));
-            (name.clone(), saved.unwrap_or_else(|_| value.clone()))
+            if saved.is_err() {
+                let why = "cannot be serialized, so `simulate` will refuse it: use plain data";
+                warn(&format!("`{}` in `survives` {why}", name.to_value()))?;
+            }
+            Ok((name.clone(), saved.unwrap_or_else(|_| value.clone())))
         };
         let survivors = attributes.iter().filter(survives).map(saved);
-        Ok(Some(Data::Map(survivors.collect())))
+        Ok(Some(Data::Map(survivors.collect::<PyResult<_>>()?)))
     }
 }
 
