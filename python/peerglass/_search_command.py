@@ -26,7 +26,7 @@ from peerglass.scenario import Scenario
 _FAILED, _USAGE, _NOT_REACHED, _INTERRUPTED = 1, 2, 3, 130
 _CODES = {Verdict.REACHED: 0, Verdict.UNDECIDED: _FAILED, Verdict.VIOLATED: 4, Verdict.RAISED: 4}
 _DEFAULT_PEERS, _NAME = 3, "__searched__"
-_NESTED_SCENARIO = rb"(?ms)^[ \t]+[^#\n]*\bScenario\(.*\b(invariants|at_rest|laws) *="
+_NESTED_SCENARIO = rb"(?ms)^([ \t]|def )[^#\n]*\bScenario\(.*\b(invariants|at_rest|laws) *="
 _ADD_ONE = "add `scenario = pg.Scenario(…)` outside any function or `if`"
 
 

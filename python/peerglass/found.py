@@ -109,7 +109,8 @@ class Found:
     @property
     def run(self) -> Run:
         """The records of the counterexample. Its events are a millisecond apart."""
-        if (finding := self._finding()).run is None:
+        finding = self._finding()
+        if finding.run is None or finding.raised is not None:
             which = "an unpickled result" if finding.raised is None else "a run that raises"
             raise PeerglassError(f"{which} has no records: `path` has its events")
         finding.run = run = finding.run if isinstance(finding.run, Run) else finding.run()

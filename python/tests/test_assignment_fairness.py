@@ -6,6 +6,8 @@ import json
 import os
 import random
 import shutil
+import subprocess
+import sys
 import zipfile
 from contextlib import nullcontext
 from pathlib import Path
@@ -244,6 +246,14 @@ def draw(): return [random.Random(str(read())).random() for read in CLOCKS]
 """
     one, other = (graded(warm(folder), tmp_path, source).says for _ in range(2))
     assert one == other and "drawn [0." in one
+
+
+def test_the_environment_removes_no_assertion(tmp_path: Path) -> None:
+    folder = layout.new(tmp_path / "blank")
+    command = [sys.executable, "-m", "peerglass", "assignment", "grade", "solution.py"]
+    variables = os.environ | {"PYTHONOPTIMIZE": "1"}
+    done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, encoding="utf-8")
+    assert "\n0 of " in done.stdout, done
 
 
 def test_a_notebook_gets_its_random_numbers_back() -> None:

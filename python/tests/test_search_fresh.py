@@ -6,6 +6,7 @@ import itertools
 import pickle
 import uuid
 from collections import defaultdict
+from copy import deepcopy
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -13,7 +14,9 @@ from typing import Any
 import peerglass as pg
 import pytest
 from generated import seeds
+from peerglass.world import World
 from programs import python
+from sizes import sized
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
 both = pytest.mark.parametrize("method", ["check", "hunt"])
@@ -196,6 +199,50 @@ def test_a_recheck_keeps_a_delay_although_timers_now_fall_into_it(limit: int) ->
     assert STALE.but(parameters={"beat": 0.5, "limit": limit}).recheck(found).broken
 
 
+@pytest.mark.parametrize("seed", seeds(range(sized(8, 40))))
+def test_a_delay_repeats_if_an_idle_timer_is_due_together_with_another(seed: int) -> None:
+    class Polls(Trusts):
+        def start(self, cx: pg.Context) -> None:
+            cx.wake_in(1, "poll")
+            super().start(cx)
+
+        def on_timer(self, timer: Any, cx: pg.Context) -> None:
+            cx.wake_in(1, "poll") if timer else super().on_timer(timer, cx)
+
+    lab = STALE.but(protocol=Polls, parameters={"beat": 1.0, "limit": 10**9})
+    found = lab.but(invariants=[lambda it: it.peers[0].state.age < 2]).hunt(
+        seed=seed, kinds=["early"]
+    )
+    assert found.broken and not found.gaps, found
+
+
+@both
+def test_a_confirmation_repeats_no_set_up(method: str, tmp_path: Path) -> None:
+    is_ready = False
+
+    class SetsUp(Bank):
+        def start(self, cx: pg.Context) -> None:
+            nonlocal is_ready
+            super().start(cx)
+            if not is_ready:
+                is_ready = not (tmp_path / "logs").mkdir()
+
+    assert search(method, bank(SetsUp), "copied").broken
+
+
+def test_a_clock_that_a_search_has_wrapped_still_works_elsewhere() -> None:
+    kept: dict[str, Any] = {"__name__": "late"}
+
+    class Imports(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            exec("from time import time\nasync def read(world): return time()", kept)
+            assert pickle.loads(pickle.dumps(kept["time"]))() > 0
+
+    pg.Scenario(Imports, peers=1).check(0)
+    with World(date="2001-01-01") as world:
+        assert world.run(kept["read"](world)) < 10**9
+
+
 def test_a_delay_fires_no_timer_that_has_an_effect() -> None:
     lab = STALE.but(parameters={"beat": 1.0, "limit": 10**9})
     never_late = lab.but(invariants=[lambda world: world.peers[0].state.age < 1])
@@ -206,6 +253,8 @@ def test_a_delay_fires_no_timer_that_has_an_effect() -> None:
 def test_a_counterexample_crosses_a_process_pool(method: str, tmp_path: Path) -> None:
     found = search(method, bank(Bank), "copied")
     copy = pickle.loads(pickle.dumps(found))
+    missed = bank(Bank).check(0, reach="paid", progress=lambda share: None)
+    assert str(pickle.loads(pickle.dumps(missed))) == str(missed) and deepcopy(found).run
     assert copy.broken and (str(copy), copy.path) == (str(found), found.path)
     assert copy._repr_svg_() is None and bank(Bank).recheck(copy).run.count("kind == sent")
     with pytest.raises(pg.PeerglassError, match="an unpickled result has no records"):

@@ -273,6 +273,7 @@ class Slotted:
     ("make", "read"),
     [
         (lambda: [[[[[{"voters": {1, 2}}]]]]], lambda it: it[0][0][0][0][0]["voters"]),
+        (lambda: {8, 0}, lambda it: it),
         (Slotted, lambda it: it.voters),
     ],
 )
@@ -281,7 +282,7 @@ def test_the_order_of_a_set_is_a_gap_wherever_the_state_holds_it(
 ) -> None:
     def gaps(choose: Any) -> tuple[str, ...]:
         def asks_one(self: Any, *arguments: Any) -> None:
-            arguments[-1].send(choose(read(self.held)), read(self.held))
+            arguments[-1].send(choose(read(self.held)) % 3, read(self.held))
 
         def init(self: Any) -> None:
             self.held = make()

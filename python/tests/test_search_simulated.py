@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import time
 from pathlib import Path
 from typing import Any
 
@@ -213,6 +214,15 @@ def test_what_earlier_runs_have_left_in_a_variable_accuses_no_class() -> None:
 
     found = pg.Scenario(Notes, peers=4, duration=20).hunt(runs=12, kinds=["crash"], max_faults=1)
     assert not found.decided and "fails only once" in found.gaps[0]
+
+
+def test_the_system_clock_is_a_gap_of_a_simulated_hunt() -> None:
+    class Stamps(pg.Kademlia):
+        def start(self, cx: pg.Context) -> None:
+            super().start(cx)
+            self.since = time.time()
+
+    assert "uses `time.time`" in str(pg.Scenario(Stamps, peers=2, duration=20).hunt(runs=1).gaps)
 
 
 def test_a_hunt_repeats_a_run_with_faults() -> None:

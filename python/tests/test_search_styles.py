@@ -101,6 +101,13 @@ LOSSY = "class Box:\n vote = None\n def __getstate__(self): return {}"
 CLOSURE = "def box():\n cell = [None]\n return lambda: cell"
 CACHED = "@functools.cache\ndef cell(peer): return [None]"
 CLOCKS = "import sys, time\nfrom datetime import datetime\ndef stamp(): return time.strftime('%X')"
+STAR = "import time\ndef say(*parts, **options): print(time.strftime('%X'), *parts, **options)"
+PARTS = """
+def say(cx, sender):
+    line = " ".join([str(cx.now), "for"])
+    line += str(sender)
+    print(line.ljust(30) if sender else "")
+"""
 STYLES = {
     "plain": Style(),
     "sentinel": marker("NOBODY", "NOBODY = object()"),
@@ -138,6 +145,9 @@ STYLES = {
     "print with cx.now": logged("print(f'[{cx.now:.2f}]', sender); cx.step('vote', at=cx.now)"),
     "time in a variable": logged("at = datetime.now(); print(at.isoformat())", head=CLOCKS),
     "time from a helper": logged("sys.stderr.write(f'{stamp()} {sender}')", head=CLOCKS),
+    "helper with a star": logged("say(sender)", head=STAR),
+    "line in parts": logged("say(cx, sender)", head=PARTS),
+    "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
     "installed package": Style(is_installed=True),
 }
 
@@ -380,6 +390,13 @@ import time
 import peerglass as pg
 LOG, SEEN, CALLS, OTHER = [0], {{0: 0}}, {{0: print}}, []
 
+class Journal:
+    def info(self, value): self.value = value
+    write = add = update = info
+
+exec("def read(clock): return clock()", library := {{"__name__": "library"}})
+read = library["read"]
+
 class Uses(pg.Protocol):
     def error(self, value): self.value = value
     def renew(self, cx):
@@ -424,6 +441,13 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("cx.now", "cx.emit('vote', at=cx.now)"),
         ("cx.now", "import io; self.disk = io.StringIO(); self.disk.write(str(cx.now))"),
         ("cx.now", "self.at = at = []; at.append(cx.now)"),
+        ("cx.now", "self.log = Journal(); self.log.info(cx.now)"),
+        ("cx.now", "self.wal = wal = Journal(); wal.write(cx.now)"),
+        ("cx.now", "Journal.update(self, cx.now)"),
+        ("cx.now", "vars(self).update(at=cx.now)"),
+        ("cx.now", "import operator; self.at = operator.add(cx.now, 0)"),
+        ("cx.now", "import io; it = io.StringIO(); it.write(str(cx.now)); self.at = it.getvalue()"),
+        ("time.time", "self.is_late = read(time.time) > 0"),
         ("time.time", "self.error(time.time() > 0)"),
         ("time.time", "self.times = []; self.times.append(time.time() > 0)"),
         ("time.time", "print(1); self.is_late = time.time() > 0"),

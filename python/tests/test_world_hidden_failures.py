@@ -158,6 +158,19 @@ def test_a_failing_finally_hides_no_assertion_of_a_handler(is_caught: bool) -> N
     assert ("empty" in str(World.hunt(test, runs=1, max_faults=0).broken)) != is_caught
 
 
+def test_a_clean_up_that_waits_for_ever_hides_no_failure() -> None:
+    async def application(peer: Any) -> None:
+        try:
+            await peer.run()
+        finally:
+            await asyncio.Event().wait()
+
+    with pytest.raises(AssertionError, match="own"), World() as world:
+        world.start("bob", application)
+        world.run_for(1)
+        raise AssertionError("own")
+
+
 def test_state_that_only_a_recovery_keeps_is_a_gap() -> None:
     async def test(world: World) -> None:
         async def application(_: object) -> None:

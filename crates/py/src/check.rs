@@ -102,7 +102,8 @@ pub(crate) struct ClassSystem {
     lacks_copies: Cell<bool>,
     /// Resets the variables that invariants keep between evaluations, if there are any.
     reset: Option<Py<PyAny>>,
-    /// Resets all variables of the invariants, and returns a function that undoes this.
+    /// Resets all variables of the invariants, and given `True` those of the handlers too. Returns
+    /// a function that undoes this.
     isolate: Py<PyAny>,
     goal: Option<Py<PyAny>>,
     /// The number of runs that were executed on fresh peers.

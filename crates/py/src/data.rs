@@ -392,7 +392,7 @@ impl Data {
 }
 
 /// Returns the class of the sets that iterate in the opposite order.
-fn reversed_set(py: Python<'_>) -> PyResult<&Bound<'_, PyAny>> {
+pub(crate) fn reversed_set(py: Python<'_>) -> PyResult<&Bound<'_, PyAny>> {
     static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
     CLASS.import(py, "peerglass._search.probes", "ReversedSet")
 }

@@ -83,6 +83,10 @@ class Request:
         seed = self.plan_seed
         return "" if seed is None else f"; the keys, joins and workloads are those of seed {seed}"
 
+    def __getstate__(self) -> dict[str, Any]:
+        # A result needs none of the callbacks, which may be local functions.
+        return vars(self) | {"_tell": None, "goal": self.goal and bool}
+
     def restarted(self, **changes: Any) -> Request:
         return replace(self, _start=monotonic(), _told=0, **changes)
 

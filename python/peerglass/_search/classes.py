@@ -119,7 +119,7 @@ def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Wat
 def _attempt(scenario: Resolved, request: Request, protocol: Setup) -> Result:
     asks = [(ask.peer, index) for index, ask in request.asks]
     holder, peers = _platform.HeldFolder(), scenario.keys["peers"]
-    with probes.system_inputs(protocol.classes) as inputs, SearchRngs(protocol.classes) as rngs:
+    with SearchRngs(protocol.classes) as rngs, probes.system_inputs(protocol.classes) as inputs:
         searching = replace(request, rngs=rngs)
         answer = _native.search(protocol, peers, asks, searching, Path(holder.name))
     if "says" in answer:

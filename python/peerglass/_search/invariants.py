@@ -29,7 +29,7 @@ from peerglass.protocol import World
 
 _MAX_VALUES = 10_000
 _MAX_SIMULATED_VALUES = 500
-"""A simulation looks at fewer of an invariant's values, because it may be one of thousands."""
+"""The limit for handlers, and in a simulation, which may be one of thousands."""
 _ATOMS = (int, float, str, bytes)
 _KEPT_WORLDS = 100
 """The variables are compared after each of these first worlds, because they may change back."""
@@ -64,11 +64,11 @@ class _Change(NamedTuple):
 
 
 _SIMULATED: deque[dict[tuple[int, str], _Change]] = deque(maxlen=16)
-"""The changes of the latest simulations that made any. Scenarios share them, as they do globals."""
+"""The changes of the latest runs that made any. Scenarios share them, as they do globals."""
 
 
 class Traces:
-    """A context in which one simulation evaluates its invariants. It can be entered again."""
+    """Notes what a simulation leaves in its invariants' variables, or a search in its classes'."""
 
     def __init__(self, invariants: Iterable[Any]) -> None:
         self._places = [place for it in invariants for place in _places(it, _MAX_SIMULATED_VALUES)]
@@ -153,6 +153,10 @@ def _set_aside(watched: Sequence[_Variables]) -> Callable[[], None]:
     return lambda: _write(present)
 
 
+def _has_blank(contents: Contents) -> bool:
+    return any(it is None or it is False for it in contents)
+
+
 def _write(snapshot: Iterable[tuple[Place, Contents]]) -> None:
     for place, old in snapshot:
         if not _is_same(place.read(), old):
@@ -164,7 +168,9 @@ class Watch:
 
     def __init__(self, invariants: Iterable[Any], protocols: Iterable[type] = ()) -> None:
         self.watched = [_Variables(it) for it in invariants if it is not None]
-        self._of_handlers = [_Variables(it, _MAX_SIMULATED_VALUES) for it in protocols]
+        self._shared = [_Variables(it, _MAX_SIMULATED_VALUES) for it in protocols]
+        for it in self._shared:  # These values mark a set-up that must happen only once.
+            it.initial = [(place, old) for place, old in it.initial if not _has_blank(old)]
         self.memories: list[_Variables] = []
         self._is_isolated = False
 
@@ -178,9 +184,9 @@ class Watch:
 
         return [*invariants, observer] if own else []
 
-    def isolate(self) -> Callable[[], None]:
-        """Lets invariants and handlers see a run as their first, and returns the undoing."""
-        undo, self._is_isolated = _set_aside([*self.watched, *self._of_handlers]), True
+    def isolate(self, with_handlers: bool = False) -> Callable[[], None]:
+        """Lets the invariants see a run as their first, until the returned function is called."""
+        undo, self._is_isolated = _set_aside(self.watched + self._shared * with_handlers), True
         return lambda: undo() or setattr(self, "_is_isolated", False)
 
     def finds_memories(self, result: Result) -> bool:
@@ -335,7 +341,7 @@ def _parts(value: Any) -> list[Any]:
 
 
 def _functions(invariant: Any) -> list[FunctionType]:
-    """Returns the user's code behind an invariant or a class, with what that calls in its module."""
+    """Returns the code of a user's invariant or class, and what it calls in its module."""
     while isinstance(invariant, functools.partial):
         invariant = invariant.func
     bases = invariant.__mro__ if type(invariant) in _PLAIN_METACLASSES else ()

@@ -5,10 +5,13 @@ from __future__ import annotations
 import dis
 import functools
 import gc
+import logging
 import sys
-from collections import deque
+from collections import ChainMap, deque
 from collections.abc import Iterable
 from enum import IntEnum
+from io import TextIOWrapper
+from pprint import pprint
 from types import CodeType, FrameType, FunctionType, ModuleType
 from typing import Any
 
@@ -20,10 +23,14 @@ _REFLECTION = {"globals", "eval", "exec", "import_module", "__import__", "module
 """Code with these names can read any variable."""
 _ANY_ATTRIBUTE = {"getattr", "vars", "__dict__"}
 _NAMING = {*dis.hasname, *dis.haslocal, *dis.hasfree}
-_COMPUTING = ("BINARY", "BUILD", "CONVERT", "FORMAT", "LOAD", "PRECALL", "KW_", "PUSH", "EXTENDED")
-_FORMATTERS = {"str", "repr", "int", "round", "len", "format", "dumps", "strftime", "isoformat"}
+_COMPUTING = ("BINARY", "BUILD", "CALL_INTRINSIC", "CONVERT", "DICT", "EXTENDED", "FORMAT")
+_COMPUTING += ("JUMP_FORWARD", "KW_NAMES", "LIST", "LOAD", "PRECALL", "PUSH")
+_FORMATTERS = {"str", "repr", "int", "round", "len", "format", "join", "dumps"}
 _WRITERS = {"append", "appendleft", "extend", "add", "update"}
-_PRINTERS = {"print", "pprint", "debug", "info", "warning", "error", "exception", "critical"}
+_LEVELS = {"debug", "info", "warning", "error", "exception", "critical", "log"}
+_CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
+_Scope = ChainMap[str, Any]
+"""The locals, globals and built-in names."""
 
 
 class _Fate(IntEnum):
@@ -34,65 +41,77 @@ class _Fate(IntEnum):
 
 def is_logged(frame: FrameType | None = None) -> bool:
     """Returns whether a frame, by default the caller's, only logs the value that it is reading."""
-    frame = frame or sys._getframe().f_back
-    while frame and _fate(frame.f_code, frame.f_lasti) is _Fate.RETURNED:
-        frame = frame.f_back
-    return frame is not None and _fate(frame.f_code, frame.f_lasti) is _Fate.LOGGED
+    frame, fate = frame or sys._getframe().f_back, _Fate.RETURNED
+    while frame and fate is _Fate.RETURNED:
+        scope = ChainMap(dict(frame.f_locals), frame.f_globals, frame.f_builtins)
+        frame, fate = frame.f_back, _fate(frame.f_code, frame.f_lasti, scope)
+    return fate is _Fate.LOGGED
 
 
 def is_log(name: str, value: Any, handlers: list[FunctionType], invariants: Iterable[Any]) -> bool:
     """Returns whether `handlers` only fill or print a container, and no invariant reads it."""
-    codes = (code for it in handlers for code in codes_of(it.__code__))
-    fates = {_fate(code, it.offset) for code in codes for it in _steps(code) if name in _names(it)}
-    is_written = isinstance(value, list | deque | dict | set) and fates == {_Fate.LOGGED}
+    fates = {
+        fate
+        for it in handlers
+        for code in codes_of(it.__code__)
+        for fate in _fates_of(code, name, ChainMap({}, it.__globals__, it.__builtins__), ())
+    }
+    is_written = isinstance(value, _CONTAINERS) and fates == {_Fate.LOGGED}
     return is_written and not _may_read(invariants, name, value)
 
 
-@functools.lru_cache(maxsize=4096)
-def _fate(code: CodeType, offset: int, variables: int = 3) -> _Fate:
-    """Follows the result of an instruction through its statement, and so many local `variables`.
+def _fates_of(code: CodeType, name: str, scope: _Scope, seen: tuple[str, ...]) -> list[_Fate]:
+    """Follows each reading of a variable."""
+    stores = ("STORE_FAST", "STORE_GLOBAL")
+    reads = (it for it in _steps(code) if name in _names(it) and it.opname not in stores)
+    return [] if name in seen else [_fate(code, it.offset, scope, (*seen, name)) for it in reads]
 
-    An instruction takes the value if its source text contains that of the value.
-    """
+
+def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()) -> _Fate:
+    """Follows an instruction's result. Another takes it if its source text contains the first's."""
     steps = _steps(code)
     start = max(at for at, it in enumerate(steps) if it.offset <= offset)
     start += steps[start].opname == "PRECALL"
     span, last = steps[start].positions, start
     for at, step in enumerate(steps[start + 1 :] if None not in span else (), start + 1):
         name, text = step.opname, step.positions
+        # The text of each step of `a[i].b(c)` or `a += b` begins at `a`.
+        is_target = text[::2] == span[::2]
         if at == last + 1 and name == "RETURN_VALUE":
             return _Fate.RETURNED
-        if at == last + 1 and name == "STORE_FAST" and variables:
-            reads = (it for it in steps if step.argval in _names(it) and it.opname != name)
-            return min(
-                (_fate(code, it.offset, variables - 1) for it in reads), default=_Fate.LOGGED
-            )
+        if at == last + 1 and name == "STORE_FAST":
+            return min(_fates_of(code, step.argval, scope, seen), default=_Fate.LOGGED)
         if name.startswith(("STORE", "POP_TOP")) or None in text:
-            is_entry = name == "STORE_SUBSCR" and text[::2] == span[::2]
+            is_entry = is_target and name in ("STORE_SUBSCR", "STORE_GLOBAL")
             return _Fate.LOGGED if is_entry else _Fate.USED
-        if text[::2] <= span[::2] and span[1::2] <= text[1::2]:
-            last = at
-            if name in ("CALL", "CALL_KW"):
-                # The text of each step of `a[i].b(c)` begins at `a`.
-                callee = [it for it in steps[:at] if it.positions[::2] == text[::2] and _names(it)]
-                if (fate := _fate_in_call(callee, is_target=text[::2] == span[::2])) is not None:
-                    return fate
-            elif not name.startswith(_COMPUTING):
+        if text[::2] > span[::2] or text[1::2] < span[1::2]:
+            continue
+        last = at
+        if name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX"):
+            callee = (it for it in steps[:at] if it.positions[::2] == text[::2])
+            path = [word for it in callee for word in _names(it)]
+            if path and ((is_target and path[-1] in _WRITERS) or _is_output(path, scope)):
+                return _Fate.LOGGED
+            if not (path and (is_target or path[-1] in _FORMATTERS)):
                 break
+        elif not name.startswith(_COMPUTING):
+            break
     return _Fate.USED
 
 
-def _fate_in_call(callee: list[Any], *, is_target: bool) -> _Fate | None:
-    """Returns `None` if the value lives on in the result. It is an argument, or the target."""
-    if not callee or (callee[0].argval, len(callee)) == ("self", 2):
-        return _Fate.USED
-    owner, method = callee[0].argval, callee[-1].argval
-    # A global that is no log is a gap of its own.
-    is_entry = method in _WRITERS and (is_target or callee[0].opname == "LOAD_GLOBAL")
-    is_output = (method == "write" and owner != "self") or (owner, method) == ("cx", "step")
-    if is_entry or is_output or method in _PRINTERS:
-        return _Fate.LOGGED
-    return None if method in _FORMATTERS or (is_target and method == "setdefault") else _Fate.USED
+def _is_output(path: list[str], scope: _Scope) -> bool:
+    """Returns whether a function, such as `["self", "logger", "info"]`, logs its arguments."""
+    found = [scope.get(path[0])]
+    for name in path[1:]:
+        found.append(getattr(found[-1], name, None))
+    *owners, function = found
+    if path[-1] in _LEVELS:
+        return any(it is logging or isinstance(it, _LOGGERS) for it in owners)
+    if path[-1] == "write" and owners:
+        return isinstance(owners[-1], TextIOWrapper) or owners[-1] in (sys.stdout, sys.stderr)
+    if path[-1] in _WRITERS:  # A global that is no log is a gap of its own.
+        return isinstance(found[0], _CONTAINERS) and path[0] not in scope.maps[0]
+    return path == ["cx", "step"] or getattr(function, "func", function) in (print, pprint)
 
 
 @functools.lru_cache(maxsize=256)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field, fields
+from dataclasses import dataclass, field, fields, replace
 from enum import Enum
 from typing import Any
 
@@ -53,6 +53,9 @@ class Finding:
 
     def __getstate__(self) -> dict[str, Any]:
         return vars(self) | {"run": None}  # Its records are temporary files.
+
+    def __deepcopy__(self, _: object) -> Finding:
+        return replace(self)
 
 
 @dataclass

@@ -14,7 +14,6 @@ import tomllib
 import warnings
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import partial
 from time import monotonic
@@ -22,7 +21,7 @@ from typing import Any, NamedTuple
 
 from peerglass import _native
 from peerglass._scenario.resolved import Resolved
-from peerglass._search import Request
+from peerglass._search import Request, probes
 from peerglass._search.case import Case, as_text
 from peerglass._search.invariants import Watch, resetting
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
@@ -54,7 +53,8 @@ def hunt(scenario: Resolved, request: Request) -> Result:
     keys = _implied_keys(scenario)
     but = "".join(f"but({key}=True)." for key in keys)
     scenario, seed = scenario.but(keys), request.seed or 0
-    with resetting(scenario.all_invariants) as reset:
+    classes = [scenario.protocol] if scenario.protocol else []
+    with resetting(scenario.all_invariants) as reset, probes.system_inputs(classes) as inputs:
         runs = _Runs(scenario, request, reset, lambda *run: but + as_call(*run))
         # Only this run warns, because the others would warn of faults that the user has not chosen.
         runs.fails(seed, [])
@@ -62,6 +62,7 @@ def hunt(scenario: Resolved, request: Request) -> Result:
             if not runs.failure:
                 _native.hunt_by_simulation(*scenario.for_engine(seed), request, runs.fails)
             result = runs.result()
+    result.add_gaps(sorted(inputs))
     result.again = runs.failure and f"{but}simulate({runs.failure.seed}, faults=found.path)"
     return result
 
@@ -201,9 +202,11 @@ class _Runs:
                 return f"the run with seed {run.seed} passes, and {how} when it is repeated"
         if not (found and found.error):
             return None
-        with ExitStack() as undo:
-            undo.callback(self._handlers.isolate())
+        undo = self._handlers.isolate(with_handlers=True)
+        try:
             recurs = self.fails(found.seed, found.faults)
+        finally:
+            undo()
         once = f"the run with seed {found.seed} fails only once ({summary(found.error)})"
         return None if recurs else once
 

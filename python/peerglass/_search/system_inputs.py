@@ -11,18 +11,19 @@ import datetime
 import functools
 import inspect
 import os
+import pkgutil
 import random
 import secrets
 import sys
 import time
 import uuid
-from collections.abc import Collection, Iterator
-from types import FunctionType, MethodType
+from collections.abc import Collection, Container, Iterator
+from types import FrameType, FunctionType, MethodType
 from typing import Any
 
 from peerglass._scenario.unreached import codes_of
 from peerglass._search.logs import is_logged
-from peerglass._world.patches import DATES, Aliases, Patch, patched
+from peerglass._world.patches import DATES, Aliases, Patch, Watcher, patched, unwatched
 
 _CLOCK = "the system clock, which stands still in a search: express timeouts as timers"
 _RNG = "the system's RNG, whose values a search does not try: draw random numbers from `cx`"
@@ -55,27 +56,44 @@ _watches: list[tuple[dict[int, Owner], set[str]]] = []
 _wrapped = contextlib.ExitStack()
 
 
-class _Source:
-    """Wraps a function. Like a built-in one, it is not bound when it is put in a class."""
+class _Source(Watcher):
+    """Like a built-in function, it is not bound when it is put in a class."""
 
-    def __init__(self, real: Any, gap: str, most: int) -> None:
+    def __init__(self, real: Any, owner: Any, name: str, what: str, most: int) -> None:
         functools.update_wrapper(self, real)
-        self.watched, self._gap, self._most = real, gap, most
+        self.watched, self._name, self._most = real, name, most
+        self._place = f"{owner.__name__}.{name}"
+        self._gap = f"`{_KNOWN_AS.get(name, self._place)}`, {what}"
 
     def __call__(self, *arguments: Any, **keywords: Any) -> Any:
-        frame = sys._getframe(1)
-        while frame.f_back and frame.f_globals.get("__name__") in ("random", __name__):
-            frame = frame.f_back
-        names = frame.f_code.co_names if self.watched.__name__ == "seed" else ()
-        is_seeded = "seed" in names or "setstate" in names
-        if sum(it is not None for it in arguments) <= self._most and not is_seeded:
+        if sum(it is not None for it in arguments) <= self._most:
             for owners, gaps in list(_watches):
-                if (owner := owners.get(id(frame.f_code))) and not is_logged(frame):
+                frame = self._reader(sys._getframe(1), owners)
+                if (owner := owners.get(id(frame.f_code))) and not self._is_harmless(frame):
                     gaps.add(f"`{owner.__qualname__}` uses {self._gap}")
-        return self.watched(*arguments, **keywords)
+        return getattr(self.watched, "__func__", self.watched)(*arguments, **keywords)
 
-    def as_method(self) -> Any:
-        return functools.wraps(self)(lambda *arguments, **named: self(*arguments, **named))
+    def _reader(self, frame: FrameType, owners: Container[int]) -> FrameType:
+        """Skips the frames that act for their caller, such as a library that was given a clock."""
+        is_given = self._name not in (*frame.f_code.co_names, *_KNOWN_AS)
+        while frame.f_back and id(frame.f_code) not in owners:
+            if not is_given and frame.f_globals.get("__name__") != "random":
+                break
+            frame = frame.f_back
+        return frame
+
+    def _is_harmless(self, frame: FrameType) -> bool:
+        is_seeded = self._name == "seed" and {"seed", "setstate"} & {*frame.f_code.co_names}
+        return bool(is_seeded) or is_logged(frame)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return pkgutil.resolve_name, (self._place,)
+
+
+class _Method(_Source):
+    def __get__(self, instance: object, owner: type) -> Any:
+        target = owner if issubclass(owner, DATES) else instance  # Theirs are class methods.
+        return self if target is None else MethodType(self, target)
 
 
 @contextlib.contextmanager
@@ -97,17 +115,14 @@ def watching(owners: Collection[Owner], gaps: set[str]) -> Iterator[None]:
 def _patches(owners: Collection[Owner]) -> Iterator[Patch]:
     wrappers: dict[Any, Any] = {}
     for owner, name, original, what, most in _SOURCES:
-        real = vars(owner)[name]
-        real = getattr(real, "watched", real)  # Another search may be running.
-        gap = f"`{_KNOWN_AS.get(name, f'{owner.__name__}.{name}')}`, {what}"
-        if owner in DATES:
-            wrapper = _Source(getattr(real, "__func__", real), gap, most)
-            wrappers[original] = wrappers[getattr(owner, name)] = MethodType(wrapper, owner)
-            yield Patch(owner, name, real, classmethod(wrapper))
+        real = unwatched(vars(owner)[name])
         # The grader may have wrapped it too. A user's mock is no input.
-        elif inspect.unwrap(real) is inspect.unwrap(original):
-            wrappers[real] = wrapper = _Source(real, gap, most)
-            yield Patch(owner, name, real, wrapper.as_method() if name == "seed" else wrapper)
+        if owner in DATES or inspect.unwrap(real) is inspect.unwrap(original):
+            kind = _Method if isinstance(owner, type) else _Source
+            wrapper = kind(real, owner, name, what, most)
+            current = getattr(owner, name) if owner in DATES else real
+            wrappers[current] = MethodType(wrapper, owner) if owner in DATES else wrapper
+            yield Patch(owner, name, real, wrapper)
     aliases = Aliases(wrappers)
     for it in {id(it): it for it in (getattr(it, "__globals__", {}) for it in owners)}.values():
         yield from aliases.among(it, it)

@@ -9,6 +9,7 @@ A chain ends with a run in which one peer crashes while it is idle.
 from __future__ import annotations
 
 import inspect
+import itertools
 import math
 import sys
 import traceback
@@ -54,11 +55,15 @@ _MAX_SHRINKING_RUNS = 200
 """The limit for each of the two phases of shrinking."""
 
 _MAX_REPETITIONS = 10
-"""How often a passing run may differ. Unlike with kept state, one with a `uuid` soon recurs."""
+"""How often a passing run must differ in the same way. With a `uuid`, it would soon vary."""
 
 _NO_FAULT = (
     "no fault was injected: a hunt needs two runs and a test that runs the world, a crash needs a "
     "peer from `world.start`, and a partition needs two peers"
+)
+_UNREPEATED = (
+    "the same seed and faults gave another {}: the test keeps state between runs, or reads an "
+    "input that the world does not simulate"
 )
 _MISFIT = "no run could inject all faults of the counterexample: hunt this test again"
 
@@ -137,7 +142,8 @@ class Search:
                     self.progress(min(done, 1))
                 if done >= 1:
                     break
-            doubts = self._doubts(sample) if result.finding or result.runs > 1 else []
+            repeated = sample if result.finding or result.runs > 1 else []
+            doubts = [*itertools.islice(filter(None, map(self._doubt, repeated)), 1)]
         result.add_gaps([*sorted(() if result.finding else self._gaps), *doubts], undecided=True)
         result.excused = sorted(map(str, self._expected))
         return result
@@ -179,23 +185,16 @@ class Search:
                     failed, plans = outcome, simpler(outcome)
         return failed
 
-    def _doubts(self, runs: list[Outcome]) -> list[str]:
-        """Repeats runs, and returns a gap for the first one that differs."""
-        for difference in filter(None, map(self._difference, runs)):
-            return [
-                f"the same seed and faults {difference}: the test keeps state between runs, or "
-                "reads an input that the world does not simulate"
-            ]
-        return []
-
-    def _difference(self, run: Outcome) -> str | None:
-        places = set[str]()
+    def _doubt(self, run: Outcome) -> str | None:
+        """Repeats a run, and returns a gap if it differs, but not by chance."""
+        others = set[frozenset[str]]()
         for _ in range(_MAX_REPETITIONS):
             if (again := self._run(run.plan)).failure != run.failure:
-                return "gave another result"
-            if run.failure or not (places := again.places ^ run.places):
+                return _UNREPEATED.format("result")
+            others.add(places := frozenset(again.places ^ run.places))
+            if run.failure or not places or len(others) > 1:
                 return None
-        return f"gave another run (only one of the two reaches {min(places)})"
+        return _UNREPEATED.format(f"run (only one of the two reaches {min(others.pop())})")
 
     def _run(self, plan: Plan) -> Outcome:
         """Runs a plan, and repeats it if it has ended on an exception that needs no fault."""

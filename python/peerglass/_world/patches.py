@@ -14,6 +14,17 @@ DATES = (date, datetime)
 """These classes are immutable, and subclasses in their place would break `pickle` and `is`."""
 
 
+class Watcher:
+    """Wraps a function without changing what it does, so that a patch may take its place."""
+
+    watched: Any
+
+
+def unwatched(value: Any) -> Any:
+    # `isinstance` would wake the lazy proxies that some packages export.
+    return value.watched if issubclass(type(value), Watcher) else value
+
+
 class Patch(NamedTuple):
     owner: Any
     """A dictionary, or an object with the attribute."""
@@ -21,32 +32,38 @@ class Patch(NamedTuple):
     real: Any
     replacement: Any
 
-    def swap(self, old: Any, new: Any) -> bool:
-        """Sets `new` unless `old` has been replaced, such as by the user's mock."""
+    def current(self) -> Any:
+        table = vars(self.owner) if isinstance(self.owner, type) else self.owner
+        return (
+            table.get(self.name) if isinstance(table, Mapping) else getattr(table, self.name, None)
+        )
+
+    def set(self, new: Any) -> None:
         owner, name = self.owner, self.name
-        table = owner if isinstance(owner, dict) else vars(owner) if isinstance(owner, type) else {}
-        if (table.get(name) if table else getattr(owner, name, None)) is not old:
-            return False
         if isinstance(owner, dict):
             owner[name] = new
         elif any(owner is it for it in DATES):
-            gc.get_referents(table)[0][name] = new
+            gc.get_referents(vars(owner))[0][name] = new
             # Python caches the attributes of a class and its subclasses.
             ctypes.pythonapi.PyType_Modified(ctypes.py_object(owner))
         else:
             setattr(owner, name, new)
-        return True
 
 
 @contextmanager
 def patched(*lists: Iterable[Patch]) -> Iterator[None]:
-    applied: list[Patch] = []
+    """Applies the patches, and leaves alone what has been replaced, such as by the user's mock."""
+    applied: list[tuple[Patch, Any]] = []
     try:
-        applied += (it for some in lists for it in some if it.swap(it.real, it.replacement))
+        for patch in (it for some in lists for it in some):
+            if unwatched(before := patch.current()) is unwatched(patch.real):
+                applied.append((patch, before))
+                patch.set(patch.replacement)
         yield
     finally:
-        for patch in applied:
-            patch.swap(patch.replacement, patch.real)
+        for patch, before in reversed(applied):
+            if patch.current() is patch.replacement:
+                patch.set(before)
 
 
 class Aliases:
@@ -59,7 +76,6 @@ class Aliases:
         """Yields those among a module's globals, and in the classes and functions it defines."""
         yield from self.among(namespace, namespace)
         module = namespace.get("__name__")
-        # `isinstance` would wake the lazy proxies that some packages export.
         for value in list(namespace.values()):
             is_function = type(value) is FunctionType and value.__globals__ is namespace
             is_class = issubclass(type(value), type) and vars(value).get("__module__") == module
@@ -90,8 +106,7 @@ class Aliases:
                 yield Patch(owner, name, value, replacement)
 
     def _replacement(self, value: object) -> Any:
-        if type(value) is staticmethod:
-            return self._replacement(value.__func__)
+        value = unwatched(value.__func__ if type(value) is staticmethod else value)
         is_function = any(
             type(value) is it for it in (BuiltinFunctionType, FunctionType, MethodType)
         )

@@ -26,6 +26,9 @@ T = TypeVar("T")
 _LAST_TURNS = 100
 """The most turns that the loop gets after the test, for exceptions that are on their way."""
 
+_CLEAN_UP_SECONDS = 3600
+"""A clean-up is cancelled after this simulated time. It may wait for a task that has ended."""
+
 
 class Runner:
     """Runs coroutines while a world advances."""
@@ -33,7 +36,7 @@ class Runner:
     def __init__(
         self, world: _native.NetWorld, seed: int, is_isolated: bool, date: datetime | None
     ) -> None:
-        self._world, self._seed = world, seed
+        self._world, self._seed, self._is_isolated = world, seed, is_isolated
         with outside():
             self.loop = _Loop(world, seed)
         self._runner = asyncio.Runner(loop_factory=lambda: self.loop)
@@ -106,9 +109,18 @@ class Runner:
             self.loop.is_ending = True
             self.loop.before_time = self.loop.after_time = None
             with self._running():
+                if self._is_isolated:
+                    self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again)
                 self._runner.close()
             with _outer_loop_suspended():
                 retire(self._killed)
+
+    def _cancel_again(self) -> None:
+        # Simulated time races ahead while a clean-up waits for a real thread.
+        if vars(self.loop)["_default_executor"] is None:
+            for task, _ in self.loop.tasks():
+                task.cancel()
+            self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again)
 
     def _check_idle(self) -> None:
         if self.loop.is_closed():

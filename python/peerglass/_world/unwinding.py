@@ -29,7 +29,7 @@ def pending_exceptions(task: asyncio.Task[Any]) -> Iterator[BaseException]:
 def replaced_exceptions(error: BaseException) -> Iterator[BaseException]:
     """Yields those in whose place a `finally` or an `__exit__` has raised `error`."""
     lines = dict(traceback.walk_tb(error.__traceback__))
-    if (earlier := error.__context__) and earlier.__traceback__:
+    if (earlier := error.__context__) and earlier.__traceback__ and not error.__suppress_context__:
         frame = earlier.__traceback__.tb_frame
         if frame in lines and not _may_have_caught(frame, lines[frame]):
             yield from (earlier, *replaced_exceptions(earlier))

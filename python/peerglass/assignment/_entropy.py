@@ -88,5 +88,4 @@ def replace_clocks() -> None:
         ("now", lambda kind, tz=None: kind.fromtimestamp(now(), tz)),
         ("utcnow", lambda kind: kind.fromtimestamp(now(), UTC).replace(tzinfo=None)),
     ]:
-        patch = Patch(datetime, name, vars(datetime)[name], classmethod(method))
-        patch.swap(patch.real, patch.replacement)
+        Patch(datetime, name, None, None).set(classmethod(method))

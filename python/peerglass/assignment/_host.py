@@ -119,6 +119,7 @@ class Host(Channel):
 
     def _do_watch(self, protocols: list[type[Protocol]]) -> None:
         watch, self._rngs = ExitStack(), SearchRngs(protocols)
+        self._rngs.seed(0)
         self._watches.append((watch, watch.enter_context(probes.system_inputs(protocols))))
 
     def _do_unwatch(self) -> list[str]:

@@ -143,8 +143,8 @@ def _start(module: str) -> subprocess.Popen[bytes]:
         [sys.executable, "-P", "-c", _MAIN.format(module)],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
-        # Sets of strings then have the same order in every run.
-        env={**os.environ, "PYTHONHASHSEED": "0"},
+        # Sets of strings then have the same order in every run, and `assert` is not removed.
+        env={**os.environ, "PYTHONHASHSEED": "0", "PYTHONOPTIMIZE": ""},
     )
 
 

@@ -1,8 +1,8 @@
 //! Delays: time that passes while messages are in flight.
 //!
 //! A delay ends before the first timer that has an effect, because a message that is later than
-//! that is a fault. An *idle* timer, such as a poll of the clock, changes no state, and neither
-//! sends nor emits anything. It fires on time within the delay, and is no event of the run.
+//! that is a fault. An *idle* timer, such as a poll of the clock, does nothing but perhaps set
+//! itself again. It fires on time within the delay, and is no event of the run.
 
 use core::time::Duration;
 
@@ -27,7 +27,7 @@ impl<S: System> Runner<'_, '_, S> {
     /// Fires the idle timers that are due within `time`. Returns how much more of it can pass.
     pub(super) fn fire_idle_timers(&mut self, time: Duration) -> Result<Duration, Stop<S::Error>> {
         let until = self.run.now.saturating_add(time);
-        // The others cannot try a handler and discard its result.
+        // A replayed peer cannot try a handler and discard its result.
         let can_try = self.world.system.hooks().has_comparable_states();
         for _ in 0..MAX_IDLE * u32::from(can_try) {
             match self.timer_due_by(until) {
@@ -60,7 +60,10 @@ impl<S: System> Runner<'_, '_, S> {
             self.local(peer),
             self.world.local(after.peers[peer as usize]),
         );
-        if (&old.state, old.told.len()) != (&new.state, new.told.len()) {
+        let fired = old.timers.get(timer as usize);
+        let mut set = (old.timers.len() - 1..new.timers.len()).map(|it| new.timers.get(it));
+        let is_unchanged = old.state == new.state && old.told.len() == new.told.len();
+        if !is_unchanged || set.len() > 1 || set.any(|it| it != fired) {
             return Ok(false);
         }
         self.run.row = after;

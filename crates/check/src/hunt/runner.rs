@@ -389,9 +389,6 @@ impl<'s, 'l, S: System> Runner<'s, 'l, S> {
         (self.run.has_sent, self.run.has_ticked) = (false, false);
         if let Act::Wait { nanos, is_delay } = &mut cue.act {
             *nanos = self.pass(Duration::from_nanos(*nanos), *is_delay)?;
-            if *nanos == 0 && *is_delay {
-                return Ok(false);
-            }
         }
         if matches!(cue.act, Act::Partition(_) | Act::Heal | Act::Wait { .. }) {
             return self.global_event(cue.act).map(|()| true);

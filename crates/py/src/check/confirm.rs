@@ -115,7 +115,8 @@ impl ClassSystem {
         claim: Claim<'_, '_, '_>,
         shown: Shown,
     ) -> PyResult<Option<Difference>> {
-        let undo = (shown != Shown::Nothing).then(|| self.isolate.call0(py));
+        let isolate = || self.isolate.call1(py, (claim.ending.is_some(),));
+        let undo = (shown != Shown::Nothing).then(isolate);
         let undo = undo.transpose()?;
         let mut step = 0;
         let ended = self.follow_claim(py, claim, shown, &mut step);

@@ -12,7 +12,7 @@ use pyo3::prelude::*;
 use super::confirm::Difference;
 use super::handlers::Call;
 use super::{ClassSystem, effects, replays};
-use crate::data::Data;
+use crate::data::{Data, reversed_set};
 use crate::error::{PeerglassError, is_interrupt};
 use crate::invariants::state_of;
 
@@ -39,7 +39,13 @@ pub(super) fn reverse_sets(object: &Bound<'_, PyAny>, state: Option<&Data>) -> P
     let (py, own) = (object.py(), object.getattr("__dict__")?);
     for (name, value) in attributes {
         if value.find(&mut |it| matches!(it, Data::Set(_))).is_some() {
-            own.set_item(name.to_python(py)?, value.build(py, true)?)?;
+            let name = name.to_python(py)?;
+            let reversed = match value {
+                // A set from `__init__` may have another order than its copy.
+                Data::Set(_) => reversed_set(py)?.call1((own.get_item(&name)?,))?,
+                _ => value.build(py, true)?,
+            };
+            own.set_item(name, reversed)?;
         }
     }
     Ok(())
