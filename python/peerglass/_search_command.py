@@ -129,18 +129,14 @@ def _only_name(file: Path, members: dict[str, Any]) -> str:
     if "scenario" in members:
         return "scenario"
     names = [name for name, it in members.items() if isinstance(it, Scenario)]
+    own = [name for name, it in members.items() if _is_protocol(it) and it.__module__ == _NAME]
     # A class alone would pass without the invariants of a scenario that a function creates.
-    if not names and not re.search(_NESTED_SCENARIO, file.read_bytes()):
-        names = [
-            name for name, it in members.items() if _is_protocol(it) and it.__module__ == _NAME
-        ]
-    if not names:
+    if not names and (not own or re.search(_NESTED_SCENARIO, file.read_bytes())):
         raise PeerglassError(f"{file} defines no Scenario: {_ADD_ONE}")
-    if len(names) > 1:
-        raise PeerglassError(
-            f"{file} defines {', '.join(names)}: choose one, as in {file}:{names[0]}"
-        )
-    return names[0]
+    first, *others = names = names or own
+    if others:
+        raise PeerglassError(f"{file} defines {', '.join(names)}: choose one, as in {file}:{first}")
+    return first
 
 
 def _is_protocol(value: Any) -> bool:

@@ -153,6 +153,17 @@ def test_a_search_warns_of_what_only_it_can_keep_over_a_crash(method: str) -> No
         assert not search(method, bank(Keeps), "crash")
 
 
+@both
+def test_the_case_of_an_invariants_exception_needs_that_invariant(method: str) -> None:
+    def fragile(world: pg.World) -> None:
+        assert {0: True, 10: True}[world.peers[1].state.balance]
+
+    with pytest.raises(KeyError) as raised:
+        search(method, bank(Bank, fragile), "copied")
+    found = bank(Bank, lambda world: True).recheck(vars(raised.value)["found"])
+    assert "no invariant `fragile`" in str(found.gaps)
+
+
 class Trusts(pg.Protocol):
     """Trusts a reply of any age. A timer fires every `beat`, and counts up to `limit`."""
 

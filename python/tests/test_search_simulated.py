@@ -216,6 +216,19 @@ def test_what_earlier_runs_have_left_in_a_variable_accuses_no_class() -> None:
     assert not found.decided and "fails only once" in found.gaps[0]
 
 
+def test_a_violation_comes_with_the_variables_that_no_search_can_reset() -> None:
+    starts = itertools.count()
+
+    class Counts(pg.Kademlia):
+        def restart(self, cx: pg.Context) -> None:
+            super().restart(cx)
+            self.number = next(starts)
+
+    lab = pg.Scenario(Counts, peers=2, duration=20)
+    lab = lab.but(invariants=[lambda it: all(getattr(p.state, "number", 0) < 2 for p in it.peers)])
+    assert "`starts` changed" in str(lab.hunt(runs=99, kinds=["crash"], max_faults=1).gaps)
+
+
 def test_the_system_clock_is_a_gap_of_a_simulated_hunt() -> None:
     class Stamps(pg.Kademlia):
         def start(self, cx: pg.Context) -> None:

@@ -147,6 +147,9 @@ STYLES = {
     "time from a helper": logged("sys.stderr.write(f'{stamp()} {sender}')", head=CLOCKS),
     "helper with a star": logged("say(sender)", head=STAR),
     "line in parts": logged("say(cx, sender)", head=PARTS),
+    "padded time": logged(
+        "print(str(cx.now).rjust(8), time.strftime('%X', time.gmtime()))", CLOCKS
+    ),
     "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
     "installed package": Style(is_installed=True),
 }
@@ -355,6 +358,10 @@ def test_it():
 RARE = """
 import peerglass as pg
 NOBODY, ORDER = object(), [2, 5, 4, 1, 3]  # The sample of confirmed runs lacks this order.
+class Empty: pass
+@pg.message
+class Frozen: pass
+EMPTY, FROZEN = Empty(), Frozen()
 
 class Collects(pg.Protocol):
     def start(self, cx):
@@ -373,6 +380,9 @@ lab = pg.Scenario(Collects, peers=6, invariants=[lambda it: not it.peers[0].stat
     ("vote", "timer", "is_wrong", "gap"),
     [
         ("NOBODY", "None", "self.acks == ORDER and self.vote is NOBODY", "`object()`"),
+        ("EMPTY", "None", "self.acks == ORDER and self.vote is EMPTY", "a marker"),
+        ("EMPTY", "None", "self.acks == ORDER and self.vote == EMPTY", "a marker"),
+        ("FROZEN", "None", "self.acks == ORDER and self.vote is FROZEN", "a marker"),
         ("None", "NOBODY", "self.acks == ORDER and timer is NOBODY", "`object()`"),
         ("None", "self.acks", "timer == ORDER", "a timer holds"),
     ],
@@ -391,7 +401,7 @@ import peerglass as pg
 LOG, SEEN, CALLS, OTHER = [0], {{0: 0}}, {{0: print}}, []
 
 class Journal:
-    def info(self, value): self.value = value
+    def info(self, value): self.value = getattr(self, "value", ()), value
     write = add = update = info
 
 exec("def read(clock): return clock()", library := {{"__name__": "library"}})
@@ -447,6 +457,7 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("cx.now", "vars(self).update(at=cx.now)"),
         ("cx.now", "import operator; self.at = operator.add(cx.now, 0)"),
         ("cx.now", "import io; it = io.StringIO(); it.write(str(cx.now)); self.at = it.getvalue()"),
+        ("cx.now", "self.wal = Journal(); print(cx.now, file=self.wal)"),
         ("time.time", "self.is_late = read(time.time) > 0"),
         ("time.time", "self.error(time.time() > 0)"),
         ("time.time", "self.times = []; self.times.append(time.time() > 0)"),

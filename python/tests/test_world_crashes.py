@@ -246,6 +246,22 @@ def test_a_crash_closes_an_open_blob(tmp_path: Path) -> None:
     start_thrice(application)
 
 
+def test_a_crash_releases_an_attached_database(tmp_path: Path) -> None:
+    async def application(peer: net.Net) -> None:
+        databases.append(database := sqlite3.connect(":memory:", timeout=0))
+        database.execute("attach ? as shop", [str(tmp_path / "shop.db")])
+        database.execute("pragma shop.locking_mode = exclusive")
+        database.executescript(f"create table shop.orders{len(databases)} (n)")
+        await peer.run()
+
+    databases: list[sqlite3.Connection] = []
+    with World() as world:
+        for _ in range(2):
+            world.start("bob", application)
+            world.run_for(1)
+    databases[1].close()
+
+
 def test_a_crash_releases_the_locks_of_its_peer_only(tmp_path: Path) -> None:
     fcntl = pytest.importorskip("fcntl")
 

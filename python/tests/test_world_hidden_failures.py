@@ -105,6 +105,24 @@ def test_gather_does_not_hide_a_handlers_assertion() -> None:
         world.run(handling(gathers)(world))
 
 
+async def gathers_twice(_: object) -> None:
+    await asyncio.gather(asyncio.gather(write(), write()), refuse())
+
+
+def test_nor_does_a_gather_around_it() -> None:
+    with pytest.raises(AssertionError, match="planted"), World() as world:
+        world.run(handling(gathers_twice)(world))
+
+
+async def catches_later(_: object) -> None:
+    with pytest.raises(AssertionError):
+        await asyncio.create_task(write())
+
+
+def test_a_crash_before_an_except_accuses_no_handler() -> None:
+    assert not World.hunt(handling(catches_later), runs=40, kinds=["crash"], may_crash=["shop"])
+
+
 async def expects_assertions(_: object) -> None:
     with pytest.raises(AssertionError):
         await asyncio.gather(write(), write())

@@ -45,7 +45,7 @@ use pyo3::types::{IntoPyDict, PyDict};
 use crate::class::{Class, Setup};
 use crate::data::Data;
 use crate::error::{PeerglassError, is_interrupt};
-use crate::invariants::{judge, seen, world};
+use crate::invariants::{RAISED_BY, judge, seen, world};
 use crate::protocol::{ClassEvent, ClassMessage};
 use crate::subject::wire_len;
 use crate::violation::Violated;
@@ -96,6 +96,10 @@ pub(crate) struct ClassSystem {
     reads_clock: bool,
     /// Whether a handler has read the clock although `reads_clock` is false.
     lacks_clock: Cell<bool>,
+    /// Whether a call that is not probed yet has read the clock for a log.
+    has_logged_clock: Cell<bool>,
+    /// The `id`s of the classes whose instances the protocol tells apart by identity.
+    markers: Vec<usize>,
     /// The peers' objects, if states are not copied.
     replays: Option<Replays>,
     /// Whether a state or a timer could not be copied.
@@ -195,6 +199,8 @@ pub(crate) fn search(
         shown: RefCell::new(Some(ViewCache::new())),
         reads_clock: false,
         lacks_clock: Cell::new(false),
+        has_logged_clock: Cell::new(false),
+        markers: request.markers.clone(),
         runs: Cell::new(1),
         handles_unreachable: class.classes(py).iter().any(overrides),
         saves_a_property: Vec::from_iter((0..peers as u32).map(|it| class.saves_a_property(it))),
@@ -511,6 +517,8 @@ impl ClassSystem {
         // The path is left empty if its states cannot be rebuilt.
         let path = self.path(py, &aborted.failed.path, &aborted.details);
         found.set_item("path", path.unwrap_or_default())?;
+        let error = aborted.failed.why.value(py);
+        found.set_item("invariant", error.getattr(RAISED_BY).ok())?;
         found.set_item("raised", aborted.failed.why.into_value(py))?;
         found.set_item("lacks_copies", self.lacks_copies.get())?;
         found.set_item("script", to_json(&aborted.script))?;

@@ -62,6 +62,7 @@ pub(crate) struct Context {
     pub(crate) has_read_clock: bool,
     /// Whether a reading that is only logged leaves `has_read_clock` unset.
     pub(crate) ignores_logging: bool,
+    pub(crate) has_logged_clock: bool,
     /// Whether the handler has returned. Further effects are rejected.
     pub(crate) is_over: bool,
     pub(crate) effects: Vec<Effect>,
@@ -80,6 +81,7 @@ impl Context {
             is_watched: false,
             has_read_clock: false,
             ignores_logging: false,
+            has_logged_clock: false,
             is_over: false,
             effects: Vec::new(),
             randomness,
@@ -189,14 +191,17 @@ impl Context {
     fn now(&mut self, py: Python<'_>) -> PyResult<f64> {
         static IS_LOGGED: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
         let is_logged = || IS_LOGGED.import(py, "peerglass._search.logs", "is_logged");
-        let is_logged = self.ignores_logging && is_logged()?.call0()?.is_truthy()?;
-        self.has_read_clock |= !is_logged;
+        if self.ignores_logging && is_logged()?.call0()?.is_truthy()? {
+            return Ok(self._logged_now());
+        }
+        self.has_read_clock = true;
         Ok(self.now.as_secs_f64())
     }
 
-    /// The clock for a graded solution whose own process has found that it only logs the time.
+    /// The clock for code that only logs it. A graded solution's own process decides that.
     #[getter]
     fn _logged_now(&mut self) -> f64 {
+        self.has_logged_clock = true;
         self.has_read_clock |= !self.ignores_logging;
         self.now.as_secs_f64()
     }

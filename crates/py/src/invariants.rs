@@ -27,6 +27,8 @@ type Broken = Option<(String, String)>;
 
 /// The message for an `assert` without one, which the grader then explains.
 pub(crate) const BARE_ASSERTION: &str = "an assertion failed";
+/// The attribute in which an exception has the name of its invariant.
+pub(crate) const RAISED_BY: &str = "_peerglass_raised_by";
 const ALWAYS: &str = "it must hold in every state";
 const EVENTUALLY: &str = "it must hold eventually, and its deadline has passed";
 const AT_REST: &str = "it must hold once the run is at rest";
@@ -404,6 +406,11 @@ fn violation_message(
                 false => says,
             }))
         }
-        Err(error) => Err(error),
+        Err(error) => {
+            // Unlike `setattr`, this also works on a frozen dataclass.
+            let attributes = error.value(py).getattr("__dict__");
+            _ = attributes.and_then(|all| all.set_item(RAISED_BY, name()?));
+            Err(error)
+        }
     }
 }

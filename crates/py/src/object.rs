@@ -169,6 +169,11 @@ fn set_all(object: &Bound<'_, PyAny>, attributes: &Bound<'_, PyAny>) -> PyResult
 }
 
 impl Named {
+    /// Returns what Python's `id` does.
+    pub(crate) fn id(&self) -> usize {
+        self.object.as_ptr().addr()
+    }
+
     pub(crate) fn to_python<'py>(&self, py: Python<'py>) -> Bound<'py, PyAny> {
         self.object.bind(py).clone()
     }

@@ -53,6 +53,7 @@ class Request:
     ask_times: Sequence[tuple[int, int]] = ()
     joins: int = 0
     keys: Sequence[bytes] = ()
+    markers: Sequence[int] = ()
     replays: bool | None = None
     reset: Callable[[], object] | None = None
     isolate: Callable[[], Callable[[], None]] | None = None

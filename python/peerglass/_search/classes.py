@@ -68,6 +68,7 @@ def _complete(request: Request, scenario: Resolved, protocol: Setup, keys: Keys)
         others = {f"network.{key}": True for key in network if key != "bandwidth"}
         given, unused = given | {"network": None} | others, [*unused, *others]
     arguments.warn_of_unused(given, unused, why, stacklevel=7 if name == "recheck" else 6)
+    request.markers = [*map(id, probes.markers(protocol.classes))]
     request.is_max_min = network.get("bandwidth") == "max-min"
     duration = min(units.nanoseconds(keys["duration"]), 2**63)
     is_graded = bool(probes.remote(protocol.classes))

@@ -25,7 +25,7 @@ _ANY_ATTRIBUTE = {"getattr", "vars", "__dict__"}
 _NAMING = {*dis.hasname, *dis.haslocal, *dis.hasfree}
 _COMPUTING = ("BINARY", "BUILD", "CALL_INTRINSIC", "CONVERT", "DICT", "EXTENDED", "FORMAT")
 _COMPUTING += ("JUMP_FORWARD", "KW_NAMES", "LIST", "LOAD", "PRECALL", "PUSH")
-_FORMATTERS = {"str", "repr", "int", "round", "len", "format", "join", "dumps"}
+_FORMATTERS = {"str", "repr", "int", "round", "len", "format", "join", "dumps", "strftime"}
 _WRITERS = {"append", "appendleft", "extend", "add", "update"}
 _LEVELS = {"debug", "info", "warning", "error", "exception", "critical", "log"}
 _CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
@@ -94,6 +94,7 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
                 return _Fate.LOGGED
             if not (path and (is_target or path[-1] in _FORMATTERS)):
                 break
+            span = text
         elif not name.startswith(_COMPUTING):
             break
     return _Fate.USED

@@ -15,6 +15,7 @@ import random
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
+from itertools import pairwise
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -81,8 +82,7 @@ def shared_state(protocols: Classes) -> dict[str, str]:
     These are class attributes, globals, closures and default arguments, also of the functions and
     classes that the handlers use in the protocol's own modules.
     """
-    modules = {of.__module__ for of in _own_classes(protocols)}
-    snapshot: dict[str, str] = {}
+    modules, snapshot = {of.__module__ for of in _own_classes(protocols)}, dict[str, str]()
     for name, value in _all_variables(protocols).items():
         if not isinstance(value, type | FunctionType | ModuleType):
             # The attributes of a library's objects, such as loggers, are its caches.
@@ -157,22 +157,32 @@ def outside_inputs(
     is_stateful = result and result.difference and result.probed
     changed = now.items() - snapshot.items()
     left.update(it for it in changed if is_stateful or not isinstance(variables[it[0]], _CACHE))
-
-    def is_harmless(name: str) -> bool:
-        is_passed_on = result is not None and result.replays and _is_time_or_cx(variables[name])
-        return is_passed_on or is_log(name.split(".")[-1], variables[name], functions, invariants)
-
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
         "`self`, and draw random numbers from `cx`"
         for name, value in now.items()
-        if left.get(name) == value and not is_harmless(name)
+        if left.get(name) == value
+        and not (result and result.replays and _is_time_or_cx(variables[name]))
+        and not is_log(name.split(".")[-1], variables[name], functions, invariants)
     ]
 
 
 def _all_variables(protocols: Classes) -> dict[str, Any]:
     owners = used_by(_own_classes(protocols))
     return {name: value for variables in owners.values() for name, value in variables.items()}
+
+
+def markers(protocols: Classes) -> set[type]:
+    """Returns the classes of the variables that handlers compare by identity, which copies lose."""
+    codes = (code for it in used_by(_own_classes(protocols)) for code in codes_of(it))
+    pairs = (pair for it in codes for pair in pairwise(dis.get_instructions(it)))
+    compared = {(str(operand.argval), test.opname) for operand, test in pairs}
+    return {object} | {
+        type(it)
+        for name, it in _all_variables(protocols).items()
+        for test in ("IS_OP", "COMPARE_OP" if type(it).__eq__ is object.__eq__ else "")
+        if (name.split(".")[-1], test) in compared and not isinstance(it, Enum)
+    }
 
 
 def _is_time_or_cx(value: Any) -> bool:
@@ -187,21 +197,18 @@ def _is_time_or_cx(value: Any) -> bool:
 def system_inputs(protocols: Classes) -> Iterator[set[str]]:
     """Yields a set that gets a gap for each clock and RNG of the system that the block reads."""
     gaps: set[str] = set()
-    with contextlib.ExitStack() as stack:
+    with watching(used_by(_own_classes(protocols)), gaps), contextlib.ExitStack() as stack:
         if request := remote(protocols):
             request("watch", [it for it in _own_classes(protocols) if _CHANNEL in vars(it)])
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
-        stack.enter_context(watching(used_by(_own_classes(protocols)), gaps))
         yield gaps
 
 
 def our_private_names(protocols: Classes) -> set[str]:
     """Returns the private attributes that the classes of this package among `protocols` set."""
     bases = {of for it in protocols for of in it.__mro__ if of.__module__.startswith("peerglass.")}
-    methods = [it for of in bases for it in vars(of).values() if isinstance(it, FunctionType)]
-    return {
-        name for it in methods for name in names(it.__code__, ("STORE_ATTR",)) if name[0] == "_"
-    }
+    codes = (code for of in bases for it in vars(of).values() for code in codes_of(it))
+    return {name for code in codes for name in names(code, ("STORE_ATTR",)) if name[0] == "_"}
 
 
 def remote(protocols: Classes) -> Any:

@@ -53,16 +53,18 @@ def hunt(scenario: Resolved, request: Request) -> Result:
     keys = _implied_keys(scenario)
     but = "".join(f"but({key}=True)." for key in keys)
     scenario, seed = scenario.but(keys), request.seed or 0
-    classes = [scenario.protocol] if scenario.protocol else []
+    shared = probes.shared_state(classes := [scenario.protocol] if scenario.protocol else [])
     with resetting(scenario.all_invariants) as reset, probes.system_inputs(classes) as inputs:
-        runs = _Runs(scenario, request, reset, lambda *run: but + as_call(*run))
+        runs = _Runs(scenario, request, reset, lambda *run: but + as_call(*run), Watch((), classes))
         # Only this run warns, because the others would warn of faults that the user has not chosen.
         runs.fails(seed, [])
         with warnings.catch_warnings(action="ignore", category=UserWarning):
             if not runs.failure:
                 _native.hunt_by_simulation(*scenario.for_engine(seed), request, runs.fails)
             result = runs.result()
-    result.add_gaps(sorted(inputs))
+    # As in a simulation, a global is allowed. But earlier runs may have caused a violation with it.
+    left = probes.outside_inputs(shared, classes) if result.finding else []
+    result.add_gaps([*sorted(inputs), *left])
     result.again = runs.failure and f"{but}simulate({runs.failure.seed}, faults=found.path)"
     return result
 
@@ -72,7 +74,7 @@ def recheck(case: Resolved, request: Request) -> Result:
     faults, case = case.keys.get("fault", []), case.but(_implied_keys(case), faults=())
     quietly = warnings.catch_warnings(action="ignore", category=UserWarning)
     with resetting(case.all_invariants) as reset, quietly:
-        runs = _Runs(case, request, reset, lambda *run: "`recheck`")
+        runs = _Runs(case, request, reset, lambda *run: "`recheck`", Watch(()))
         while runs.count < _RECHECKED_SEEDS and not runs.failure:
             runs.fails((case.keys["seed"] + runs.count) % 2**64, faults)
         result = runs.result()
@@ -129,9 +131,9 @@ class _Runs:
     _request: Request
     _reset: Callable[[], None]
     _again: Callable[[int, list[Table]], str]
+    _handlers: Watch
     count: int = 0
     failure: _Trial | None = None
-    _handlers: Watch = field(init=False)
     _sample: list[_Trial] = field(default_factory=list[_Trial])
     """The first run, the tenth, the hundredth and so on."""
     _has_logged: bool = False
@@ -139,9 +141,6 @@ class _Runs:
     """Why `at_rest` had no verdict, by seed."""
     _overdue: int | None = None
     """The seed of the run that the time limit has ended."""
-
-    def __post_init__(self) -> None:
-        self._handlers = Watch((), filter(None, [self._scenario.protocol]))
 
     def fails(self, seed: int, faults: list[Table] | str) -> bool:
         """Makes a run, whose faults may be TOML. After a failure, only one of its type counts."""

@@ -69,7 +69,8 @@ class _Source(Watcher):
         if sum(it is not None for it in arguments) <= self._most:
             for owners, gaps in list(_watches):
                 frame = self._reader(sys._getframe(1), owners)
-                if (owner := owners.get(id(frame.f_code))) and not self._is_harmless(frame):
+                is_seeded = self._name == "seed" and {"seed", "setstate"} & {*frame.f_code.co_names}
+                if (owner := owners.get(id(frame.f_code))) and not (is_seeded or is_logged(frame)):
                     gaps.add(f"`{owner.__qualname__}` uses {self._gap}")
         return getattr(self.watched, "__func__", self.watched)(*arguments, **keywords)
 
@@ -81,10 +82,6 @@ class _Source(Watcher):
                 break
             frame = frame.f_back
         return frame
-
-    def _is_harmless(self, frame: FrameType) -> bool:
-        is_seeded = self._name == "seed" and {"seed", "setstate"} & {*frame.f_code.co_names}
-        return bool(is_seeded) or is_logged(frame)
 
     def __reduce__(self) -> tuple[Any, ...]:
         return pkgutil.resolve_name, (self._place,)

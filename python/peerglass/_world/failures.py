@@ -172,8 +172,7 @@ def _is_excused(error: BaseException, origin: _Origin) -> bool:
 
 def _is_cut_short(error: BaseException, origin: _Origin) -> bool:
     """A hunt's crash may precede any `except`. Runs without that crash show whether one follows."""
-    is_ordinary = isinstance(error, Exception) and not mistakes_in(error)
-    return origin.process.is_killed_by_hunt and is_ordinary
+    return origin.process.is_killed_by_hunt and isinstance(error, Exception)
 
 
 def _origin(future: asyncio.Future[Any]) -> _Origin | None:

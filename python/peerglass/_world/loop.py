@@ -10,6 +10,7 @@ asyncio has no public way to read its queues, so this module uses some of its pr
 from __future__ import annotations
 
 import asyncio
+import inspect
 import itertools
 import selectors
 import sys
@@ -69,10 +70,19 @@ class _Task(asyncio.Task[Any]):
         error, caller = self._exception, sys._getframe(1)
         is_by_asyncio = caller.f_globals.get("__name__") == "asyncio.tasks"
         if error is not None and is_by_asyncio and mistakes_in(error):
-            first = getattr(caller.f_locals.get("outer"), "_exception", None)
+            first = _earlier_exception(caller.f_locals.get("outer"))
             if first is not None and not mistakes_in(first):
                 return error
         return super().exception()
+
+
+def _earlier_exception(gather: Any) -> BaseException | None:
+    """Returns the exception with which a `gather` has ended, or one around it."""
+    if gather is None or gather.done():
+        return gather and gather._exception
+    callbacks = [it for it, _ in gather._callbacks or () if inspect.isfunction(it)]
+    own = [it for it in callbacks if it.__qualname__.startswith("gather.")]
+    return _earlier_exception(inspect.getclosurevars(own[0]).nonlocals["outer"] if own else None)
 
 
 class _Future(asyncio.Future[Any]):

@@ -114,10 +114,11 @@ def _roll_back(databases: list[sqlite3.Connection]) -> None:
 
 def _keeps_locks(cursor: sqlite3.Cursor) -> bool:
     """Returns whether a connection locks a file until it is closed."""
-    [(mode,)] = cursor.execute("PRAGMA main.locking_mode")
     # A database in memory has that mode too, but no file.
-    is_exclusive = mode in ("exclusive", b"exclusive")
-    return is_exclusive and bool(cursor.execute("PRAGMA database_list").fetchall()[0][2])
+    query = "SELECT CAST(name AS BLOB) FROM pragma_database_list WHERE file != ''"
+    names = [it.decode().replace('"', '""') for (it,) in cursor.execute(query).fetchall()]
+    modes = [cursor.execute(f'PRAGMA "{it}".locking_mode').fetchone()[0] for it in names]
+    return "exclusive" in modes or b"exclusive" in modes
 
 
 def _current() -> Resources | None:

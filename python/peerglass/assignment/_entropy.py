@@ -12,6 +12,7 @@ import os
 import random
 import sys
 import time
+import uuid
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime
@@ -84,6 +85,11 @@ def replace_clocks() -> None:
     }
     for name in replacements.keys() & real.keys():
         setattr(time, name, functools.wraps(real[name])(replacements[name]))
+    # Without a node, it would leave the clock to the C library.
+    uuid1 = uuid.uuid1
+    uuid.uuid1 = functools.wraps(uuid1)(
+        lambda node=None, clock_seq=None: uuid1(node or 1, clock_seq)
+    )
     for name, method in [
         ("now", lambda kind, tz=None: kind.fromtimestamp(now(), tz)),
         ("utcnow", lambda kind: kind.fromtimestamp(now(), UTC).replace(tzinfo=None)),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 import threading
@@ -20,6 +21,9 @@ from peerglass.assignment._causes import Cause, Failure
 
 T = TypeVar("T")
 R = TypeVar("R")
+
+_PYTHON_OPTION = re.compile(r"PYTHON(?!.*(PATH|HOME|USER|DIR|CACHE|BYTECODE|UTF8|ENCODING)).*")
+"""A variable that could change a grade, such as `PYTHONOPTIMIZE`. Those that find files stay."""
 
 _MAIN = """
 try:
@@ -139,12 +143,13 @@ def trials(job: Job, sources: list[str]) -> list[Verdict]:
 
 
 def _start(module: str) -> subprocess.Popen[bytes]:
+    own = {name: it for name, it in os.environ.items() if not _PYTHON_OPTION.fullmatch(name)}
     return subprocess.Popen(
         [sys.executable, "-P", "-c", _MAIN.format(module)],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
-        # Sets of strings then have the same order in every run, and `assert` is not removed.
-        env={**os.environ, "PYTHONHASHSEED": "0", "PYTHONOPTIMIZE": ""},
+        # Sets of strings then have the same order in every run.
+        env={**own, "PYTHONHASHSEED": "0"},
     )
 
 

@@ -259,7 +259,7 @@ impl ClassSystem {
         let mut context = Context::new(&self.class, call.peer as u32, call.now, randomness);
         context.is_watched = call.steps.is_some();
         // A clock makes most state spaces infinite. A hunt needs no such saving.
-        context.ignores_logging = self.is_exhaustive && !self.reads_clock;
+        context.ignores_logging = self.is_exhaustive && !self.reads_clock && self.replays.is_none();
         if let Input::Event(Event::Ask(nth)) = call.input {
             let number = self.ask_number(call.peer, nth);
             context.ask = Some(number.map_or(JOIN, |it| it as u32));
@@ -272,6 +272,7 @@ impl ClassSystem {
         invoked.map_err(|why| with_note(py, why, call))?;
         let mut context = cx.borrow_mut();
         context.is_over = true;
+        (self.has_logged_clock).update(|it| it || context.has_logged_clock);
         if context.has_read_clock {
             call.note(Gap::Clock);
             self.lacks_clock.update(|it| it || !self.reads_clock);

@@ -5,8 +5,9 @@
 //! see every call of a model check. `peerglass._search.probes` is the Python half.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
 
-use peerglass_check::Outcome;
+use peerglass_check::{Gaps, Outcome};
 use pyo3::prelude::*;
 
 use super::confirm::Difference;
@@ -15,6 +16,9 @@ use super::{ClassSystem, effects, replays};
 use crate::data::{Data, reversed_set};
 use crate::error::{PeerglassError, is_interrupt};
 use crate::invariants::state_of;
+
+/// A call that logs the time is repeated this much later.
+const LATER: Duration = Duration::from_millis(1_234_567_891);
 
 const SET_ORDER: &str =
     "a handler depends on the iteration order of a set: iterate over sorted(...) instead";
@@ -54,11 +58,24 @@ pub(super) fn reverse_sets(object: &Bound<'_, PyAny>, state: Option<&Data>) -> P
 impl ClassSystem {
     /// Repeats a call with its sets reversed, and notes a gap unless it has the same `outcomes`.
     pub(super) fn repeat(&self, call: &Call<'_>, outcomes: &[Outcome<Self>]) -> PyResult<()> {
-        let agrees = |reverses_sets| match self.outcomes(call, reverses_sets) {
+        let has_them = |call: &Call<'_>, reverses_sets| match self.outcomes(call, reverses_sets) {
             Ok(again) => Ok(covers(outcomes, &again, self.model.fifo)
                 && covers(&again, outcomes, self.model.fifo)),
             Err(why) if is_interrupt(&why) => Err(why),
             Err(_) => Ok(false),
+        };
+        // What looks like a log may be read back, or be part of the state.
+        if self.has_logged_clock.get() && self.is_exhaustive && !self.reads_clock {
+            let (now, mut gaps) = (call.now + LATER, Gaps::new());
+            let mut later = Call::new(call.peer, call.state, now, call.input.reborrow(), &mut gaps);
+            later.salt = call.salt;
+            let differs = !has_them(&later, false)?;
+            self.lacks_clock.update(|it| it || differs);
+        }
+        let agrees = |reverses_sets| {
+            let agrees = has_them(call, reverses_sets);
+            self.has_logged_clock.set(false);
+            agrees
         };
         if agrees(true)? {
             return Ok(());
@@ -89,18 +106,36 @@ impl ClassSystem {
         Ok(())
     }
 
-    /// Notes a difference if a `copy` holds a bare `object()`, which has nothing but its identity.
+    /// Notes a difference if a `copy` holds a marker, such as `object()`, whose identity matters.
     /// A sample of runs would miss the rare one in which that matters.
     pub(super) fn check_markers(&self, call: &Call<'_>, copy: &Data) {
         // A call with steps records a counterexample that is already confirmed.
-        if call.steps.is_none() && copy.find(&mut is_marker).is_some() {
+        if call.steps.is_none() && copy.find(&mut |it| self.is_marker(it)).is_some() {
             let mut difference = self.difference.borrow_mut();
             difference.get_or_insert_with(|| Difference {
                 step: 0,
-                text: format!("p{} holds an `object()`, which no copy equals", call.peer),
+                text: format!(
+                    "p{} holds a marker like `object()`, which no copy equals",
+                    call.peer
+                ),
                 suspect: None,
             });
         }
+    }
+
+    fn is_marker(&self, value: &Data) -> bool {
+        let class = match value {
+            Data::Message(shape, _) => shape.class.as_ptr().addr(),
+            Data::Object(parts)
+                if let [Data::Named(new), Data::Tuple(arguments), ..] = parts.as_slice()
+                    && let [Data::Named(class)] = arguments.as_slice()
+                    && new.name.starts_with("copyreg.__newobj__") =>
+            {
+                class.id()
+            }
+            _ => return false,
+        };
+        self.markers.contains(&class)
     }
 
     /// Sorts the messages that a handler sends in the order of a set, if Python's hash seed decides
@@ -207,18 +242,6 @@ fn is_kept(old: &Data, new: &Data) -> bool {
         }
         _ => old == new,
     }
-}
-
-/// Returns whether `value` is the copy of a bare `object()`.
-fn is_marker(value: &Data) -> bool {
-    let Data::Object(parts) = value else {
-        return false;
-    };
-    let [Data::Named(new), Data::Tuple(arguments), ..] = parts.as_slice() else {
-        return false;
-    };
-    new.name.starts_with("copyreg.__newobj__")
-        && matches!(arguments.as_slice(), [Data::Named(class)] if class.name == "builtins.object")
 }
 
 /// Returns whether `value` is a set whose order can differ between processes.

@@ -54,9 +54,11 @@ pub(crate) struct Request {
     pub(super) joins: usize,
     /// Whether peers are replayed instead of copied. `None`: only if they cannot be copied.
     pub(super) replays: Option<bool>,
+    /// The `id`s of the classes whose instances the protocol tells apart by identity.
+    pub(super) markers: Vec<usize>,
     /// Resets the variables that invariants keep between evaluations, if there are any.
     pub(super) reset: Option<Py<PyAny>>,
-    /// Resets all variables of the invariants, and returns a function that undoes this.
+    /// Resets variables, and returns a function that undoes this (`Watch.isolate`).
     pub(super) isolate: Py<PyAny>,
     /// A callback that gets the number of states or runs so far, and returns whether to continue.
     go_on: Py<PyAny>,
