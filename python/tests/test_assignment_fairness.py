@@ -239,10 +239,10 @@ def test_a_seed_from_a_clock_is_the_same_in_every_grading(tmp_path: Path) -> Non
     test = "import solution\ndef test_it(): assert False, f'drawn {solution.draw()}'"
     (folder / "test_open.py").write_text(test)
     source = """
-import datetime, random, time, uuid
+import datetime, pickle, random, time, uuid
 CLOCKS = time.time, time.time_ns, time.monotonic, time.process_time, datetime.datetime.now
 CLOCKS += datetime.datetime.utcnow, lambda: time.strftime("%Y %X"), time.perf_counter_ns
-CLOCKS += (uuid.uuid1,)
+CLOCKS += uuid.uuid1, pickle.loads(pickle.dumps(datetime.datetime.now))
 def draw(): return [random.Random(str(read())).random() for read in CLOCKS]
 """
     one, other = (graded(warm(folder), tmp_path, source).says for _ in range(2))

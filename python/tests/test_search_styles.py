@@ -150,6 +150,9 @@ STYLES = {
     "padded time": logged(
         "print(str(cx.now).rjust(8), time.strftime('%X', time.gmtime()))", CLOCKS
     ),
+    "logger in a property": logged("self.log.info('%s', cx.now)")._replace(
+        member="log = property(lambda self: logging.getLogger('election'))"
+    ),
     "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
     "installed package": Style(is_installed=True),
 }
@@ -362,6 +365,8 @@ class Empty: pass
 @pg.message
 class Frozen: pass
 EMPTY, FROZEN = Empty(), Frozen()
+names = type(pg)("names")
+names.NONE = Empty()
 
 class Collects(pg.Protocol):
     def start(self, cx):
@@ -382,6 +387,9 @@ lab = pg.Scenario(Collects, peers=6, invariants=[lambda it: not it.peers[0].stat
         ("NOBODY", "None", "self.acks == ORDER and self.vote is NOBODY", "`object()`"),
         ("EMPTY", "None", "self.acks == ORDER and self.vote is EMPTY", "a marker"),
         ("EMPTY", "None", "self.acks == ORDER and self.vote == EMPTY", "a marker"),
+        ("EMPTY", "None", "self.acks == ORDER and EMPTY is self.vote", "a marker"),
+        ("EMPTY", "None", "self.acks == ORDER and self.vote in (EMPTY, None)", "a marker"),
+        ("names.NONE", "None", "self.acks == ORDER and self.vote is names.NONE", "a marker"),
         ("FROZEN", "None", "self.acks == ORDER and self.vote is FROZEN", "a marker"),
         ("None", "NOBODY", "self.acks == ORDER and timer is NOBODY", "`object()`"),
         ("None", "self.acks", "timer == ORDER", "a timer holds"),
@@ -404,11 +412,13 @@ class Journal:
     def info(self, value): self.value = getattr(self, "value", ()), value
     write = add = update = info
 
-exec("def read(clock): return clock()", library := {{"__name__": "library"}})
-read = library["read"]
+library = {{"__name__": "library", "LOG": LOG}}
+exec("def read(clock): return clock()\\ndef first(): return LOG[0]", library)
+read, first = library["read"], library["first"]
 
 class Uses(pg.Protocol):
     def error(self, value): self.value = value
+    taken = property(lambda self: self.free.pop())
     def renew(self, cx):
         for _ in "a":
             self.value = cx.now
@@ -437,6 +447,7 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("SEEN", "self.any = SEEN[1] = bool(SEEN)"),
         ("SEEN", "SEEN[1], self.any = 1, bool(SEEN)"),
         ("CALLS", "CALLS[0]()"),
+        ("LOG", "self.first = first()"),
         ("LOG", "[cx.step('one') for _ in LOG[:1]]"),
         ("LOG", "for it in LOG[:1]: print(it)"),
         ("cx.now", "print(self.renew(cx))"),
@@ -459,6 +470,10 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("cx.now", "import io; it = io.StringIO(); it.write(str(cx.now)); self.at = it.getvalue()"),
         ("cx.now", "self.wal = Journal(); print(cx.now, file=self.wal)"),
         ("time.time", "self.is_late = read(time.time) > 0"),
+        ("cx.now", "self.is_whole = cx.now.is_integer()"),
+        ("cx.now", "self.free = [Journal()]; self.taken.update(cx.now)"),
+        ("time.time", "self.two = [[], []]; one = self.two[time.time() > 0]; one.append(1)"),
+        ("time.time", "self.two = [{}, {}]; one = self.two[time.time() > 0]; one[1] = 1"),
         ("time.time", "self.error(time.time() > 0)"),
         ("time.time", "self.times = []; self.times.append(time.time() > 0)"),
         ("time.time", "print(1); self.is_late = time.time() > 0"),

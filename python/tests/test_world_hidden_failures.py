@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import threading
 from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -176,17 +178,42 @@ def test_a_failing_finally_hides_no_assertion_of_a_handler(is_caught: bool) -> N
     assert ("empty" in str(World.hunt(test, runs=1, max_faults=0).broken)) != is_caught
 
 
-def test_a_clean_up_that_waits_for_ever_hides_no_failure() -> None:
-    async def application(peer: Any) -> None:
+@pytest.mark.parametrize("is_generator", [False, True])
+def test_a_clean_up_that_waits_for_ever_hides_no_failure(is_generator: bool) -> None:
+    async def items() -> Any:
         try:
-            await peer.run()
+            yield
         finally:
             await asyncio.Event().wait()
 
+    async def application(peer: Any) -> None:
+        await anext(kept)
+        try:
+            await peer.run()
+        finally:
+            if not is_generator:
+                await kept.aclose()
+
+    kept = items()
     with pytest.raises(AssertionError, match="own"), World() as world:
         world.start("bob", application)
         world.run_for(1)
         raise AssertionError("own")
+
+
+def test_a_clean_up_may_wait_for_a_real_thread() -> None:
+    async def application(peer: Any) -> None:
+        try:
+            await peer.run()
+        finally:
+            loop = asyncio.get_running_loop()
+            flushed.append(await loop.run_in_executor(pool, threading.Event().wait, 0.2))
+
+    flushed: list[bool] = []
+    with ThreadPoolExecutor() as pool, World() as world:
+        world.start("bob", application)
+        world.run_for(1)
+    assert flushed == [False]
 
 
 def test_state_that_only_a_recovery_keeps_is_a_gap() -> None:

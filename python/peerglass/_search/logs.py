@@ -5,6 +5,7 @@ from __future__ import annotations
 import dis
 import functools
 import gc
+import inspect
 import logging
 import sys
 from collections import ChainMap, deque
@@ -63,16 +64,18 @@ def is_log(name: str, value: Any, handlers: list[FunctionType], invariants: Iter
 def _fates_of(code: CodeType, name: str, scope: _Scope, seen: tuple[str, ...]) -> list[_Fate]:
     """Follows each reading of a variable."""
     stores = ("STORE_FAST", "STORE_GLOBAL")
-    reads = (it for it in _steps(code) if name in _names(it) and it.opname not in stores)
+    reads = (it for it in steps_of(code) if name in _names(it) and it.opname not in stores)
     return [] if name in seen else [_fate(code, it.offset, scope, (*seen, name)) for it in reads]
 
 
 def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()) -> _Fate:
     """Follows an instruction's result. Another takes it if its source text contains the first's."""
-    steps = _steps(code)
+    steps = steps_of(code)
     start = max(at for at, it in enumerate(steps) if it.offset <= offset)
     start += steps[start].opname == "PRECALL"
     span, last = steps[start].positions, start
+    # A container that a time has selected may be part of the state.
+    is_global = bool(seen) and seen[0] not in code.co_varnames
     for at, step in enumerate(steps[start + 1 :] if None not in span else (), start + 1):
         name, text = step.opname, step.positions
         # The text of each step of `a[i].b(c)` or `a += b` begins at `a`.
@@ -82,7 +85,7 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
         if at == last + 1 and name == "STORE_FAST":
             return min(_fates_of(code, step.argval, scope, seen), default=_Fate.LOGGED)
         if name.startswith(("STORE", "POP_TOP")) or None in text:
-            is_entry = is_target and name in ("STORE_SUBSCR", "STORE_GLOBAL")
+            is_entry = is_global and is_target and name in ("STORE_SUBSCR", "STORE_GLOBAL")
             return _Fate.LOGGED if is_entry else _Fate.USED
         if text[::2] > span[::2] or text[1::2] < span[1::2]:
             continue
@@ -90,7 +93,7 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
         if name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX"):
             callee = (it for it in steps[:at] if it.positions[::2] == text[::2])
             path = [word for it in callee for word in _names(it)]
-            if path and ((is_target and path[-1] in _WRITERS) or _is_output(path, scope)):
+            if path and ((is_global and is_target and path[-1] in _WRITERS) or _logs(path, scope)):
                 return _Fate.LOGGED
             if not (path and (is_target or path[-1] in _FORMATTERS)):
                 break
@@ -100,11 +103,13 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
     return _Fate.USED
 
 
-def _is_output(path: list[str], scope: _Scope) -> bool:
+def _logs(path: list[str], scope: _Scope) -> bool:
     """Returns whether a function, such as `["self", "logger", "info"]`, logs its arguments."""
+    # Only the name of a logging method justifies running a property.
+    look_up = getattr if path[-1] in (*_LEVELS, "write") else inspect.getattr_static
     found = [scope.get(path[0])]
     for name in path[1:]:
-        found.append(getattr(found[-1], name, None))
+        found.append(look_up(found[-1], name, None))
     *owners, function = found
     if path[-1] in _LEVELS:
         return any(it is logging or isinstance(it, _LOGGERS) for it in owners)
@@ -112,11 +117,12 @@ def _is_output(path: list[str], scope: _Scope) -> bool:
         return isinstance(owners[-1], TextIOWrapper) or owners[-1] in (sys.stdout, sys.stderr)
     if path[-1] in _WRITERS:  # A global that is no log is a gap of its own.
         return isinstance(found[0], _CONTAINERS) and path[0] not in scope.maps[0]
-    return path == ["cx", "step"] or getattr(function, "func", function) in (print, pprint)
+    function = getattr(function, "__func__", getattr(function, "func", function))
+    return path in (["cx", "step"], ["ctx", "step"]) or function in (print, pprint)
 
 
 @functools.lru_cache(maxsize=256)
-def _steps(code: CodeType) -> list[Any]:
+def steps_of(code: CodeType) -> list[Any]:
     return list(dis.get_instructions(code))
 
 

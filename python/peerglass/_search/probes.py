@@ -7,22 +7,22 @@ anything else can do things in a simulation that the search never tries.
 from __future__ import annotations
 
 import contextlib
-import dis
 import functools
 import gc
 import pickle
 import random
 import sys
+from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
 from enum import Enum
-from itertools import pairwise
+from itertools import groupby, pairwise
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
 from peerglass._native import Context
 from peerglass._scenario.unreached import codes_of
-from peerglass._search.logs import is_log
+from peerglass._search.logs import is_log, steps_of
 from peerglass._search.result import Result
 from peerglass._search.system_inputs import Owner, watching
 from peerglass._world.frames import is_users_module
@@ -30,7 +30,7 @@ from peerglass.protocol import Protocol
 
 _CHANNEL = "__peerglass_channel__"
 """The attribute of the grader's stand-in for a class, whose code is in the solution's process."""
-_CACHE = type(functools.cache(len))
+_CACHE, _TESTS = type(functools.cache(len)), ("IS_OP", "COMPARE_OP", "CONTAINS_OP")
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
 
@@ -47,10 +47,8 @@ class ReversedSet(set[Any]):
         return repr(set(self))
 
     def pop(self) -> Any:
-        for item in self:
-            self.remove(item)
-            return item
-        return super().pop()
+        self.discard(item := next(iter(self)) if self else super().pop())
+        return item
 
 
 def known_refusal(peer: Protocol, attribute: Any) -> str | None:
@@ -150,8 +148,8 @@ def outside_inputs(
     The wrapper of a library may pass it the time or the `cx` through a global. If peers are run
     again (`replays`), that tests whether they depend on more.
     """
-    variables = _all_variables(protocols)
-    functions = [it for it in used_by(_own_classes(protocols)) if isinstance(it, FunctionType)]
+    owners, variables = used_by(_own_classes(protocols)), _all_variables(protocols)
+    functions = [it for it in (*owners, *variables.values()) if isinstance(it, FunctionType)]
     now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
     # A cache may grow, unless handlers keep their state in it.
     is_stateful = result and result.difference and result.probed
@@ -175,14 +173,22 @@ def _all_variables(protocols: Classes) -> dict[str, Any]:
 def markers(protocols: Classes) -> set[type]:
     """Returns the classes of the variables that handlers compare by identity, which copies lose."""
     codes = (code for it in used_by(_own_classes(protocols)) for code in codes_of(it))
-    pairs = (pair for it in codes for pair in pairwise(dis.get_instructions(it)))
-    compared = {(str(operand.argval), test.opname) for operand, test in pairs}
+    variables = _all_variables(protocols)
+    modules = (vars(it) for it in variables.values() if type(it) is ModuleType)
+    compared = {pair for code in codes for pair in _compared(code)}
     return {object} | {
         type(it)
-        for name, it in _all_variables(protocols).items()
-        for test in ("IS_OP", "COMPARE_OP" if type(it).__eq__ is object.__eq__ else "")
+        for name, it in ChainMap(variables, *modules).items()
+        for test in _TESTS[: None if type(it).__eq__ is object.__eq__ else 1]
         if (name.split(".")[-1], test) in compared and not isinstance(it, Enum)
     }
+
+
+def _compared(code: CodeType) -> Iterator[tuple[str, str]]:
+    """Yields each name that a line uses as a whole, with each operation of that line."""
+    for _, line in groupby(pairwise(steps_of(code)), lambda it: it[1].positions.lineno):
+        whole = [pair for pair in line if pair[1].opname not in ("LOAD_ATTR", "LOAD_METHOD")]
+        yield from ((str(it.argval), test.opname) for it, _ in whole for _, test in whole)
 
 
 def _is_time_or_cx(value: Any) -> bool:
@@ -236,14 +242,12 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
 
 def function_of(member: Any) -> Any:
     """Returns the function behind a property or a static or class method, or else `member`."""
-    if isinstance(member, property):
-        return member.fget
-    return getattr(member, "__func__", member)
+    return member.fget if isinstance(member, property) else getattr(member, "__func__", member)
 
 
 # Every search asks several times for each function, and disassembling is slow.
 @functools.lru_cache(maxsize=1024)
 def names(code: CodeType, operations: tuple[str, ...] = ("_GLOBAL", "_NAME")) -> tuple[str, ...]:
     """Returns what `operations` in `code` name: by default globals and modules, not attributes."""
-    instructions = (it for inner in codes_of(code) for it in dis.get_instructions(inner))
-    return tuple(it.argval for it in instructions if it.opname.endswith(operations))
+    steps = (it for inner in codes_of(code) for it in steps_of(inner))
+    return tuple(it.argval for it in steps if it.opname.endswith(operations))

@@ -94,7 +94,8 @@ class Inputs:
         self._rngs: WorldRngs | None = None
         self._streams: dict[str, random.Random] = {}
         self._last_reading = -_TICK
-        self._reported: set[str] = set()
+        self.escapes: set[str] = set()
+        """The kinds of real things that the world has used, such as threads."""
         self._warnings_shown: dict[Any, Any] = {}
         self._aliases: dict[int, list[Patch]] = {}
 
@@ -152,7 +153,7 @@ class Inputs:
 
     def sleep(self, seconds: float) -> None:
         # The caller may wait for a real thread. A negative time raises.
-        if self._reported or seconds < 0:
+        if self.escapes or seconds < 0:
             _sleep(seconds)
         # One more tick, or rounding could make it look too short.
         self.loop.block(seconds + _TICK)
@@ -166,8 +167,10 @@ class Inputs:
 
     def report_escape(self, what: str) -> None:
         """Warns of the first real thread, socket or subprocess."""
-        if self._is_isolated and what not in self._reported and not self.loop.is_ending:
-            self._reported.add(what)
+        if not self._is_isolated or what in self.escapes:
+            return
+        self.escapes.add(what)
+        if not self.loop.is_ending:
             self._warn(
                 f"{self.loop.process} uses a real {what}, which the world does not simulate: it "
                 f"may outlive a crash, and the seed may not repeat the run; {_REMEDIES[what]}"

@@ -116,10 +116,12 @@ class Runner:
                 retire(self._killed)
 
     def _cancel_again(self) -> None:
-        # Simulated time races ahead while a clean-up waits for a real thread.
-        if vars(self.loop)["_default_executor"] is None:
+        # Simulated time races ahead while a clean-up waits for something real.
+        if not self.inputs.escapes:
             for task, _ in self.loop.tasks():
-                task.cancel()
+                # That task is the runner's own, and ends with the generators.
+                if getattr(task.get_coro(), "__name__", None) != "shutdown_asyncgens":
+                    task.cancel()
             self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again)
 
     def _check_idle(self) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ast
 import asyncio
+import functools
 import gc
 import linecache
 import traceback
@@ -37,9 +38,17 @@ def replaced_exceptions(error: BaseException) -> Iterator[BaseException]:
 
 def _may_have_caught(frame: FrameType, line: int) -> bool:
     """Returns whether a line is in an `except` clause, or has no source that would tell."""
+    source = "".join(linecache.getlines(frame.f_code.co_filename, frame.f_globals))
+    clauses = _except_clauses(source)
+    return clauses is None or any(line in it for it in clauses)
+
+
+# A hunt asks for every exception of a handler, in every run.
+@functools.lru_cache(maxsize=32)
+def _except_clauses(source: str) -> list[range] | None:
     try:
-        module = ast.parse("".join(linecache.getlines(frame.f_code.co_filename, frame.f_globals)))
+        module = ast.parse(source)
     except SyntaxError:
-        return True
+        return None
     clauses = (it for it in ast.walk(module) if isinstance(it, ast.ExceptHandler))
-    return not module.body or any(it.lineno <= line <= (it.end_lineno or line) for it in clauses)
+    return [range(it.lineno, (it.end_lineno or 0) + 1) for it in clauses] if module.body else None

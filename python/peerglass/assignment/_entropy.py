@@ -94,4 +94,5 @@ def replace_clocks() -> None:
         ("now", lambda kind, tz=None: kind.fromtimestamp(now(), tz)),
         ("utcnow", lambda kind: kind.fromtimestamp(now(), UTC).replace(tzinfo=None)),
     ]:
-        Patch(datetime, name, None, None).set(classmethod(method))
+        named = functools.wraps(getattr(datetime, name))(method)
+        Patch(datetime, name, None, None).set(classmethod(named))
