@@ -252,8 +252,7 @@ def _covered(result: Result) -> str:
         others = f", and {result.runs - 1:,} runs like it" if result.runs > 1 else ""
         return f"the {count} events of the counterexample{skipped}{others}"
     if request.method == "hunt":
-        runs = _counted(result.runs, "random run")
-        return f"{runs} with {_at_most(request.max_faults)}"
+        return f"{_counted(result.runs, 'random run')} with {_at_most(request.max_faults)}"
     if result.complete and not result.gaps:
         return "every reachable state"
     if result.covered is None:

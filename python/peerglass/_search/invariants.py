@@ -153,10 +153,6 @@ def _set_aside(watched: Sequence[_Variables]) -> Callable[[], None]:
     return lambda: _write(present)
 
 
-def _has_blank(contents: Contents) -> bool:
-    return any(it is None or it is False for it in contents)
-
-
 def _write(snapshot: Iterable[tuple[Place, Contents]]) -> None:
     for place, old in snapshot:
         if not _is_same(place.read(), old):
@@ -169,8 +165,9 @@ class Watch:
     def __init__(self, invariants: Iterable[Any], protocols: Iterable[type] = ()) -> None:
         self.watched = [_Variables(it) for it in invariants if it is not None]
         self._shared = [_Variables(it, _MAX_SIMULATED_VALUES) for it in protocols]
-        for it in self._shared:  # These values mark a set-up that must happen only once.
-            it.initial = [(place, old) for place, old in it.initial if not _has_blank(old)]
+        blanks = {id(None), id(False)}  # They mark a set-up that must happen only once.
+        for it in self._shared:
+            it.initial = [pair for pair in it.initial if blanks.isdisjoint(map(id, pair[1]))]
         self.memories: list[_Variables] = []
         self._is_isolated = False
 
@@ -281,10 +278,8 @@ def _attribute(owner: Any, name: str) -> Place:
             return [getattr(owner, name)]
         return []
 
-    def write(old: Contents) -> None:
-        return setattr(owner, name, old[0]) if old else delattr(owner, name)
-
-    return Place((id(owner), name), read, write)
+    key = id(owner), name
+    return Place(key, read, lambda old: setattr(owner, name, *old) if old else delattr(owner, name))
 
 
 def _slots(value: Any) -> list[Place]:

@@ -84,8 +84,7 @@ def shared_state(protocols: Classes) -> dict[str, str]:
     for name, value in _all_variables(protocols).items():
         if not isinstance(value, type | FunctionType | ModuleType):
             # The attributes of a library's objects, such as loggers, are its caches.
-            is_own = type(value).__module__ in modules
-            attributes = getattr(value, "__dict__", None) if is_own else None
+            attributes = type(value).__module__ in modules and getattr(value, "__dict__", None)
             snapshot[name] = repr((value, attributes, _hidden_state(value)))
     return snapshot
 
