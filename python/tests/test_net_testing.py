@@ -198,6 +198,12 @@ async def test_under_pytest_asyncio(world):
 """
 
 
+def test_an_imported_assertion_must_be_awaited_too(tmp_path: Path) -> None:
+    source = "from peerglass.net.testing import assert_eventually\n"
+    source += "async def test_it(world): assert_eventually(lambda: False)\n"
+    assert "AssertionError: assert_eventually checked nothing" in run_pytest(tmp_path, source)
+
+
 def test_the_fixtures_search_seeds_and_show_the_one_that_fails(tmp_path: Path) -> None:
     output = run_pytest(tmp_path, FAILING, "-p", "pytest_asyncio.plugin", seed="3..6")
     assert "1 failed, 4 passed, 1 error" in output

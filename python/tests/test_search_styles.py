@@ -102,6 +102,7 @@ CLOSURE = "def box():\n cell = [None]\n return lambda: cell"
 CACHED = "@functools.cache\ndef cell(peer): return [None]"
 CLOCKS = "import sys, time\nfrom datetime import datetime\ndef stamp(): return time.strftime('%X')"
 STAR = "import time\ndef say(*parts, **options): print(time.strftime('%X'), *parts, **options)"
+DEBUG = "IS_LOUD = True\ndef debug(*parts):\n if IS_LOUD: print(*parts)"
 PARTS = """
 def say(cx, sender):
     line = " ".join([str(cx.now), "for"])
@@ -152,6 +153,10 @@ STYLES = {
     ),
     "logger in a property": logged("self.log.info('%s', cx.now)")._replace(
         member="log = property(lambda self: logging.getLogger('election'))"
+    ),
+    "time for a helper": logged("debug(f'{cx.now:.1f}', sender)", head=DEBUG),
+    "time for a method": logged("self.log(f'{cx.now:.1f} {sender}')", head=DEBUG)._replace(
+        member="def log(self, line): debug(line)"
     ),
     "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
     "installed package": Style(is_installed=True),
@@ -403,6 +408,39 @@ def test_a_copy_hides_no_bug_that_needs_one_order_in_120(
     assert found.broken or gap in str(found.gaps), found
 
 
+OUTSIDE = """
+import peerglass as pg
+import store
+acks = []
+
+class Collects(pg.Protocol):
+    def start(self, cx):
+        self.count, self.is_wrong = 0, False
+        cx.send(0, int(cx.me)) if cx.me != 0 else {0}.clear()
+    def on_message(self, sender, number, cx):
+        {0}.append(number)
+        store.log.append(number)
+        store.received += 1
+        self.count += 1
+        if self.count == 5:
+            self.is_wrong = {0} == [2, 5, 4, 1, 3]
+            {0}.clear()
+
+lab = pg.Scenario(Collects, peers=6, invariants=[lambda it: not it.peers[0].state.is_wrong])
+"""
+
+
+@pytest.mark.parametrize("seed", seeds(range(sized(2, 40))))
+@pytest.mark.parametrize("name", ["acks", "store.acks"])
+def test_a_variable_is_a_gap_even_if_it_changes_back_or_is_of_another_module(
+    name: str, seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    imported("acks, log, received = [], [], 0", tmp_path / "lib", monkeypatch, "store")
+    lab = imported(OUTSIDE.format(name), tmp_path / "src", monkeypatch).lab
+    found = lab.hunt(runs=3, seed=seed, kinds=[]) if seed else lab.check(0)
+    assert found.broken or re.findall("`([^`]*)` changed", str(found.gaps)) == [name], found
+
+
 USES = """
 import time
 import peerglass as pg
@@ -418,6 +456,9 @@ read, first = library["read"], library["first"]
 
 class Uses(pg.Protocol):
     def error(self, value): self.value = value
+    def both(self, line, value): print(line); self.error(value)
+    def again(self, value, count=0): self.again(0, value) if value else self.error(count)
+    def echo(self, value): print(value); return value
     taken = property(lambda self: self.free.pop())
     def renew(self, cx):
         for _ in "a":
@@ -451,6 +492,9 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("LOG", "[cx.step('one') for _ in LOG[:1]]"),
         ("LOG", "for it in LOG[:1]: print(it)"),
         ("cx.now", "print(self.renew(cx))"),
+        ("cx.now", "self.both('at', cx.now)"),
+        ("cx.now", "self.again(cx.now)"),
+        ("cx.now", "self.at = self.echo(cx.now)"),
         ("cx.now", "print(self.error(cx.now))"),
         ("cx.now", "print(f'{self.error(cx.now)}')"),
         ("cx.now", "result = self.error(cx.now); print(result)"),

@@ -216,6 +216,18 @@ def test_a_crash_rolls_back_an_open_transaction(
     assert rows == [1, 1, 2]
 
 
+def test_a_crash_rolls_back_a_statement_whose_rows_are_not_all_read(tmp_path: Path) -> None:
+    async def application(_: net.Net) -> None:
+        database = sqlite3.connect(tmp_path / "jobs.db", isolation_level=None)
+        for _job in database.execute("delete from jobs returning n"):
+            await asyncio.sleep(100)
+
+    with contextlib.closing(sqlite3.connect(tmp_path / "jobs.db", timeout=0)) as database:
+        database.executescript("create table jobs (n); insert into jobs values (1), (2), (3)")
+        start_thrice(application)
+        assert database.execute("select count(*) from jobs").fetchone() == (3,)
+
+
 def start_thrice(application: Any, **options: Any) -> None:
     with World(**options) as world:
         for _ in range(3):

@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import threading
-from collections.abc import Awaitable, Callable
+import traceback
+from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -135,6 +136,43 @@ async def expects_assertions(_: object) -> None:
 def test_a_handler_may_catch_an_assertion_on_purpose(handler: Any) -> None:
     with World() as world:
         world.run(handling(handler)(world))
+
+
+async def rows() -> AsyncIterator[None]:
+    try:
+        yield await write()
+    finally:
+        await asyncio.Event().wait()
+
+
+async def iterates() -> None:
+    async for _ in rows():
+        pass
+
+
+async def takes_a_row() -> None:
+    await anext(rows(), None)
+
+
+async def times_out() -> None:
+    async with asyncio.timeout(2):
+        await iterates()
+
+
+@pytest.mark.parametrize("is_crashed", [False, True])
+@pytest.mark.parametrize("work", [iterates, takes_a_row, times_out])
+def test_a_generator_or_a_timeout_hides_no_assertion(work: Work, is_crashed: bool) -> None:
+    async def application(peer: net.Net) -> None:
+        tasks.append(asyncio.ensure_future(work()))
+        await peer.run()
+
+    tasks: list[object] = []
+    with pytest.raises((AssertionError, TimeoutError)) as raised, World() as world:
+        world.start("bob", application)
+        world.run_for(5)
+        if is_crashed:
+            world.crash("bob")
+    assert "planted" in "".join(traceback.format_exception(raised.value))
 
 
 def test_state_that_outlasts_a_run_is_a_gap() -> None:

@@ -80,7 +80,6 @@ def search(scenario: Resolved, request: Request) -> Result:
             result.finding, result.suspect = None, result.finding.says
     if not watch.finds_memories(result) and result.suspect:
         result.add_gaps([UNREPEATABLE.format(f"only once, {result.suspect}")], undecided=True)
-    watch.add_gaps(result)
     watch.end_search()
     return result
 

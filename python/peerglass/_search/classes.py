@@ -84,13 +84,12 @@ def _complete(request: Request, scenario: Resolved, protocol: Setup, keys: Keys)
 def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Watch) -> Result:
     """Searches, and starts over with fewer shortcuts while fresh peers contradict the result."""
     request, is_check = replace(request, isolate=watch.isolate), request.method == "check"
-    gaps, runs, shared = list[str](), 0, probes.shared_state(protocol.classes)
-    invariants = [it.invariant for it in watch.watched]
+    gaps, runs, readers = list[str](), 0, [it.invariant for it in watch.watched]
     finished: Result | None = None
     is_flaky = False  # A nondeterministic handler has caused a violation that did not recur.
     while not (result := _attempt(scenario, request, protocol)).interrupt:
         result.needed_runs = runs = max(runs, result.needed_runs)
-        gaps += *result.probed, *probes.outside_inputs(shared, protocol.classes, result, invariants)
+        gaps += *result.probed, *probes.outside_inputs(watch.old, protocol.classes, result, readers)
         result.add_gaps(gaps, undecided=is_flaky)
         has_memory = watch.finds_memories(result)
         if has_memory and not is_check:
@@ -110,7 +109,6 @@ def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Wat
             gaps += [_UNLIKE_COPIES.format(result.difference)] if gaps or is_check else []
             states = max(request.states // _REPLAY_COST, min(request.states, _REPLAY_COST))
             request = request.restarted(replays=True, states=states)
-    watch.add_gaps(result)
     if result.replays and (finding := result.finding):
         # Replays can hide a memory, and what it has kept would mislead the next search.
         watch.memories += [it for it in watch.watched if finding.invariant in (None, it.name)]

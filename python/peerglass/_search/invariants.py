@@ -31,8 +31,8 @@ _MAX_VALUES = 10_000
 _MAX_SIMULATED_VALUES = 500
 """The limit for handlers, and in a simulation, which may be one of thousands."""
 _ATOMS = (int, float, str, bytes)
-_KEPT_WORLDS = 100
-"""The variables are compared after each of these first worlds, because they may change back."""
+_KEPT_WORLDS, _SAMPLED_WORLDS = 100, (5, 10, 21, 42, 85)
+"""Variables may change back, so those of invariants and handlers are compared in these worlds."""
 _PLAIN_METACLASSES = (type, ABCMeta)
 """The grader's stand-ins have another, and fetch their attributes from another process."""
 _MEMORY = (
@@ -141,7 +141,10 @@ class _Variables:
     def _fails(self, worlds: Iterable[World]) -> bool:
         undo = _set_aside([self])
         try:
-            return any(_is_violated(self.invariant, world) for world in worlds)
+            return any(judge_world([self.invariant], world)[0] is not None for world in worlds)
+        except Exception as why:
+            # The search has skipped one that reads what its worlds lack, such as `world.history`.
+            return not isinstance(why, PeerglassError)
         finally:
             undo()
 
@@ -162,7 +165,8 @@ def _write(snapshot: Iterable[tuple[Place, Contents]]) -> None:
 class Watch:
     """The variables of the invariants of one search, and those among them that are `memories`."""
 
-    def __init__(self, invariants: Iterable[Any], protocols: Iterable[type] = ()) -> None:
+    def __init__(self, invariants: Iterable[Any], protocols: probes.Classes = ()) -> None:
+        self._protocols, self.old, self._worlds = protocols, probes.shared_state(protocols), 0
         self.watched = [_Variables(it) for it in invariants if it is not None]
         self._shared = [_Variables(it, _MAX_SIMULATED_VALUES) for it in protocols]
         blanks = {id(None), id(False)}  # They mark a set-up that must happen only once.
@@ -176,6 +180,10 @@ class Watch:
         self.watched += (own := [*map(_Variables, invariants)])
 
         def observer(world: World) -> None:
+            self._worlds += 1
+            if self._worlds in _SAMPLED_WORLDS:
+                changed = probes.shared_state(self._protocols).items() - self.old.items()
+                self.old.update((name, "") for name, _ in changed)  # No later value equals that.
             for variables in () if self._is_isolated else own:
                 variables.observe(world)
 
@@ -187,7 +195,7 @@ class Watch:
         return lambda: undo() or setattr(self, "_is_isolated", False)
 
     def finds_memories(self, result: Result) -> bool:
-        """Returns whether the search with this `result` has shown any new ones."""
+        """Returns whether the search with this `result` has shown new ones. A check gets gaps."""
         changed = [it for it in self.watched if it not in self.memories and it.have_changed()]
         # Without copies, the peers of the observed worlds have changed since.
         new = [
@@ -198,11 +206,9 @@ class Watch:
         if result.suspect or result.difference:  # A void accusation must leave no `Findings`.
             _write(pair for it in self.watched for pair in it.snapshot)
         self.memories += new
-        return bool(new)
-
-    def add_gaps(self, result: Result) -> None:
         if result.request.method == "check":
             result.add_gaps((_MEMORY.format(it.name) for it in self.memories), undecided=True)
+        return bool(new)
 
     def reset(self) -> None:
         _write(pair for it in self.memories for pair in it.initial)
@@ -211,14 +217,6 @@ class Watch:
         """Restores the memories. Their `Findings` keep those of the last run too."""
         pairs = (pair for it in self.memories for pair in it.snapshot)
         _write((place, old + place.read() if place.has_findings else old) for place, old in pairs)
-
-
-def _is_violated(invariant: Any, world: World) -> bool:
-    try:
-        return judge_world([invariant], world)[0] is not None
-    except Exception as why:
-        # The search has skipped one that reads what its worlds lack, such as `world.history`.
-        return not isinstance(why, PeerglassError)
 
 
 def name_of(invariant: Any) -> str:

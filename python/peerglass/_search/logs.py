@@ -31,7 +31,8 @@ _WRITERS = {"append", "appendleft", "extend", "add", "update"}
 _LEVELS = {"debug", "info", "warning", "error", "exception", "critical", "log"}
 _CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
 _Scope = ChainMap[str, Any]
-"""The locals, globals and built-in names."""
+"""The locals, globals and built-in names. The helpers that lead to them are under `_CALLERS`."""
+_CALLERS, _NO_DATA = "<callers>", {"self", "cx", "ctx"}
 
 
 class _Fate(IntEnum):
@@ -93,7 +94,7 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
         if name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX"):
             callee = (it for it in steps[:at] if it.positions[::2] == text[::2])
             path = [word for it in callee for word in _names(it)]
-            if path and ((is_global and is_target and path[-1] in _WRITERS) or _logs(path, scope)):
+            if path and (is_global and path[-1] in _WRITERS if is_target else _logs(path, scope)):
                 return _Fate.LOGGED
             if not (path and (is_target or path[-1] in _FORMATTERS)):
                 break
@@ -111,14 +112,25 @@ def _logs(path: list[str], scope: _Scope) -> bool:
     for name in path[1:]:
         found.append(look_up(found[-1], name, None))
     *owners, function = found
-    if path[-1] in _LEVELS:
-        return any(it is logging or isinstance(it, _LOGGERS) for it in owners)
+    if path[-1] in _LEVELS and any(it is logging or isinstance(it, _LOGGERS) for it in owners):
+        return True
     if path[-1] == "write" and owners:
         return isinstance(owners[-1], TextIOWrapper) or owners[-1] in (sys.stdout, sys.stderr)
     if path[-1] in _WRITERS:  # A global that is no log is a gap of its own.
         return isinstance(found[0], _CONTAINERS) and path[0] not in scope.maps[0]
     function = getattr(function, "__func__", getattr(function, "func", function))
-    return path in (["cx", "step"], ["ctx", "step"]) or function in (print, pprint)
+    is_known = path in (["cx", "step"], ["ctx", "step"]) or function in (print, pprint)
+    return is_known or (type(function) is FunctionType and _only_logs(function, owners, scope))
+
+
+def _only_logs(helper: FunctionType, owners: list[Any], scope: _Scope) -> bool:
+    """Returns whether a user's function, or a method of the last owner, logs all its arguments."""
+    code, callers = helper.__code__, scope.get(_CALLERS, ())
+    own = {"self": [None, *owners][-1], _CALLERS: (*callers, helper)}
+    scope = ChainMap(own, helper.__globals__, helper.__builtins__)
+    names = inspect.signature(helper, follow_wrapped=False).parameters.keys() - _NO_DATA
+    fates = (fate for it in names for fate in _fates_of(code, it, scope, ()))
+    return helper not in callers and all(it is _Fate.LOGGED for it in fates)
 
 
 @functools.lru_cache(maxsize=256)

@@ -12,8 +12,7 @@ import gc
 import pickle
 import random
 import sys
-from collections import ChainMap
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from enum import Enum
 from itertools import groupby, pairwise
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
@@ -35,6 +34,7 @@ _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
 
 Classes = Sequence[type[Protocol]]
+Snapshot = dict[str, str]
 
 
 class ReversedSet(set[Any]):
@@ -74,13 +74,12 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
     return None
 
 
-def shared_state(protocols: Classes) -> dict[str, str]:
+def shared_state(protocols: Classes) -> Snapshot:
     """Returns a snapshot of the variables outside `self` that the handlers of `protocols` name.
 
-    These are class attributes, globals, closures and default arguments, also of the functions and
-    classes that the handlers use in the protocol's own modules.
+    These are class attributes, globals, closures and defaults, also of the code in `used_by`.
     """
-    modules, snapshot = {of.__module__ for of in _own_classes(protocols)}, dict[str, str]()
+    modules, snapshot = {of.__module__ for of in _own_classes(protocols)}, Snapshot()
     for name, value in _all_variables(protocols).items():
         if not isinstance(value, type | FunctionType | ModuleType):
             # The attributes of a library's objects, such as loggers, are its caches.
@@ -137,12 +136,9 @@ def _module_of(value: Any) -> str:
 
 
 def outside_inputs(
-    snapshot: Mapping[str, str],
-    protocols: Classes,
-    result: Result | None = None,
-    invariants: Sequence[Any] = (),
+    before: Snapshot, protocols: Classes, result: Result | None = None, readers: Sequence[Any] = ()
 ) -> list[str]:
-    """Returns a gap for each variable that differs from an earlier `shared_state`.
+    """Returns a gap for each variable that has changed, unless it is a log without `readers`.
 
     The wrapper of a library may pass it the time or the `cx` through a global. If peers are run
     again (`replays`), that tests whether they depend on more.
@@ -152,7 +148,7 @@ def outside_inputs(
     now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
     # A cache may grow, unless handlers keep their state in it.
     is_stateful = result and result.difference and result.probed
-    changed = now.items() - snapshot.items()
+    changed = now.items() - before.items()
     left.update(it for it in changed if is_stateful or not isinstance(variables[it[0]], _CACHE))
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
@@ -160,7 +156,7 @@ def outside_inputs(
         for name, value in now.items()
         if left.get(name) == value
         and not (result and result.replays and _is_time_or_cx(variables[name]))
-        and not is_log(name.split(".")[-1], variables[name], functions, invariants)
+        and not is_log(name.split(".")[-1], variables[name], functions, readers)
     ]
 
 
@@ -172,12 +168,10 @@ def _all_variables(protocols: Classes) -> dict[str, Any]:
 def markers(protocols: Classes) -> set[type]:
     """Returns the classes of the variables that handlers compare by identity, which copies lose."""
     codes = (code for it in used_by(_own_classes(protocols)) for code in codes_of(it))
-    variables = _all_variables(protocols)
-    modules = (vars(it) for it in variables.values() if type(it) is ModuleType)
     compared = {pair for code in codes for pair in _compared(code)}
     return {object} | {
         type(it)
-        for name, it in ChainMap(variables, *modules).items()
+        for name, it in _all_variables(protocols).items()
         for test in _TESTS[: None if type(it).__eq__ is object.__eq__ else 1]
         if (name.split(".")[-1], test) in compared and not isinstance(it, Enum)
     }
@@ -235,6 +229,10 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
     for name, cell in zip(code.co_freevars, owner.__closure__ or (), strict=True):
         with contextlib.suppress(ValueError):  # not assigned yet
             variables[name] = cell.cell_contents
+    for name, of in [*variables.items()]:  # A number in another module is mostly a statistic.
+        members = vars(of) if type(of) is ModuleType and is_users_module(of.__name__) else {}
+        named = ((key, members.get(key, 0)) for key in names(code, ("_ATTR", "_METHOD")))
+        variables |= {f"{name}.{key}": it for key, it in named if not isinstance(it, int | float)}
     variables[f"{owner.__qualname__}.__defaults__"] = (owner.__defaults__, owner.__kwdefaults__)
     return variables
 

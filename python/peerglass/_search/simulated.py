@@ -53,9 +53,9 @@ def hunt(scenario: Resolved, request: Request) -> Result:
     keys = _implied_keys(scenario)
     but = "".join(f"but({key}=True)." for key in keys)
     scenario, seed = scenario.but(keys), request.seed or 0
-    shared = probes.shared_state(classes := [scenario.protocol] if scenario.protocol else [])
+    watch = Watch((), classes := [scenario.protocol] if scenario.protocol else [])
     with resetting(scenario.all_invariants) as reset, probes.system_inputs(classes) as inputs:
-        runs = _Runs(scenario, request, reset, lambda *run: but + as_call(*run), Watch((), classes))
+        runs = _Runs(scenario, request, reset, lambda *run: but + as_call(*run), watch)
         # Only this run warns, because the others would warn of faults that the user has not chosen.
         runs.fails(seed, [])
         with warnings.catch_warnings(action="ignore", category=UserWarning):
@@ -63,7 +63,7 @@ def hunt(scenario: Resolved, request: Request) -> Result:
                 _native.hunt_by_simulation(*scenario.for_engine(seed), request, runs.fails)
             result = runs.result()
     # As in a simulation, a global is allowed. But earlier runs may have caused a violation with it.
-    left = probes.outside_inputs(shared, classes) if result.finding else []
+    left = probes.outside_inputs(watch.old, classes) if result.finding else []
     result.add_gaps([*sorted(inputs), *left])
     result.again = runs.failure and f"{but}simulate({runs.failure.seed}, faults=found.path)"
     return result

@@ -167,7 +167,8 @@ def _is_excused(error: BaseException, origin: _Origin) -> bool:
     if isinstance(error, KeyboardInterrupt | SystemExit) or _is_cut_short(error, origin):
         return True
     # A killed process might still have retrieved it, and a peer that stops ends all of its calls.
-    return is_operational(error) and (origin.process.is_killed or origin.is_of_stopped_peer)
+    has_stopped = origin.process.is_killed or origin.is_of_stopped_peer
+    return has_stopped and is_operational(error) and not mistakes_in(error)
 
 
 def _is_cut_short(error: BaseException, origin: _Origin) -> bool:

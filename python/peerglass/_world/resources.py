@@ -94,6 +94,11 @@ def _roll_back(databases: list[sqlite3.Connection]) -> None:
     import sqlite3
 
     unless_closed = suppress(sqlite3.DatabaseError)
+    for database in databases:
+        # Outside a transaction, closing a cursor would commit its unfinished `DELETE … RETURNING`.
+        with unless_closed:
+            if not database.in_transaction:
+                sqlite3.Cursor(database).execute("BEGIN")
     readers = gc.get_referrers(*databases)
     for cursor in (it for it in readers if isinstance(it, sqlite3.Cursor)):
         with unless_closed:

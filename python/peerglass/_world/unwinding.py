@@ -6,6 +6,7 @@ import ast
 import asyncio
 import functools
 import gc
+import inspect
 import linecache
 import traceback
 from collections.abc import Iterator
@@ -15,22 +16,34 @@ from typing import Any
 
 def pending_exceptions(task: asyncio.Task[Any]) -> Iterator[BaseException]:
     """Yields those that wait for a `finally`, an `__aexit__` or the other tasks of a group."""
-    coroutine: Any = task.get_coro()
-    while frame := getattr(coroutine, "cr_frame", None):
+    for coroutine, frame, awaited in _awaiting(task.get_coro()):
         if frame.f_code is asyncio.TaskGroup.__aexit__.__code__:
             yield from frame.f_locals["self"]._errors
         # Only the garbage collector is told a coroutine's current exception, as its last referent.
         current = gc.get_referents(coroutine)[-1]
-        is_unwinding = coroutine.cr_await and isinstance(current, Exception)
+        is_unwinding = awaited and isinstance(current, Exception)
         if is_unwinding and not _may_have_caught(frame, frame.f_lineno):
             yield current
-        coroutine = coroutine.cr_await
+
+
+def _awaiting(awaitable: Any) -> Iterator[tuple[object, FrameType, object]]:
+    """Yields a chain of coroutines and asynchronous generators, each with what it awaits."""
+    while awaitable:
+        if inspect.iscoroutine(awaitable) and awaitable.cr_frame:
+            yield awaitable, awaitable.cr_frame, (awaitable := awaitable.cr_await)
+        elif inspect.isasyncgen(awaitable) and awaitable.ag_frame:
+            yield awaitable, awaitable.ag_frame, (awaitable := awaitable.ag_await)
+        else:  # A step of a generator, such as `anext(rows)`, has no attribute for it.
+            is_step = type(awaitable).__name__.startswith(("async_generator_a", "anext"))
+            awaitable = is_step and gc.get_referents(awaitable)[0]
 
 
 def replaced_exceptions(error: BaseException) -> Iterator[BaseException]:
     """Yields those in whose place a `finally` or an `__exit__` has raised `error`."""
-    lines = dict(traceback.walk_tb(error.__traceback__))
-    if (earlier := error.__context__) and earlier.__traceback__ and not error.__suppress_context__:
+    lines, earlier = dict(traceback.walk_tb(error.__traceback__)), error.__context__
+    # `asyncio.timeout` names as its cause the cancellation, which may have hit a `finally`.
+    is_handled = error.__suppress_context__ and not isinstance(earlier, asyncio.CancelledError)
+    if earlier and earlier.__traceback__ and not is_handled:
         frame = earlier.__traceback__.tb_frame
         if frame in lines and not _may_have_caught(frame, lines[frame]):
             yield from (earlier, *replaced_exceptions(earlier))

@@ -7,6 +7,7 @@ import copy
 import glob
 import importlib.util
 import os
+import sys
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
@@ -111,7 +112,9 @@ class Task:
                 f"{self.folder} holds no assignment: there is no {OPEN}. {_where(Path(folder))}"
             )
         if importlib.util.find_spec("pytest") is None:
-            raise PeerglassError("assignments need pytest: run `python -m pip install pytest`")
+            raise PeerglassError(
+                f"assignments need pytest: run `python -m pip install pytest` with {sys.executable}"
+            )
         self.is_exposed = False
         """Whether a solution that was graded could have read the hidden files."""
         self._student = student or os.environ.get(marks.STUDENT)

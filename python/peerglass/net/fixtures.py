@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from peerglass._world.checks import NOT_AWAITED, finish
+from peerglass._world.checks import NOT_AWAITED, awaiting_assertions, finish
 from peerglass.net import testing
 from peerglass.world import World
 
@@ -92,7 +92,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
         return None
     wanted = inspect.signature(test).parameters
     arguments = {name: it for name, it in pyfuncitem.funcargs.items() if name in wanted}
-    finish(world, test(**arguments))
+    with awaiting_assertions():
+        finish(world, test(**arguments))
     return True
 
 
