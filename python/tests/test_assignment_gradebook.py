@@ -122,6 +122,11 @@ def test_grade_takes_the_solution_in_the_tasks_own_folder(assignment: Command) -
     assert "3 of 3 points" in told and "starter" not in told
 
 
+def test_the_note_names_what_stops_an_import(assignment: Command) -> None:
+    assignment("gradebook", written(Path("class"), {"ada.py": "print('begun')\nhalf = 1 / 0"}))
+    assert "the solution raised ZeroDivisionError" in gradebook()["ada"]["note"]
+
+
 def test_a_solution_that_the_system_has_not_named_gets_a_note(assignment: Command) -> None:
     files = {"a_1_text.html": "", "b_2_text.html": "", "old/solution.py": ODD, "old.py": RIGHT}
     assignment("gradebook", written(Path("class"), files))

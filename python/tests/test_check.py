@@ -276,6 +276,7 @@ CALLS = [0]
 class Global(pg.Protocol):
     def on_command(self, command: str, cx: pg.Context) -> None:
         CALLS[0] += 1
+        self.is_overused = CALLS[0] > 10**9
 
 
 class Shared(pg.Protocol):

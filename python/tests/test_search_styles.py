@@ -103,6 +103,8 @@ CACHED = "@functools.cache\ndef cell(peer): return [None]"
 CLOCKS = "import sys, time\nfrom datetime import datetime\ndef stamp(): return time.strftime('%X')"
 STAR = "import time\ndef say(*parts, **options): print(time.strftime('%X'), *parts, **options)"
 DEBUG = "IS_LOUD = True\ndef debug(*parts):\n if IS_LOUD: print(*parts)"
+ALIASES = "from time import time\nimport datetime\nnow = datetime.datetime.now"
+BALLOT = "class Role(enum.Enum): VOTER = 1\n@pg.message\nclass Ballot: n: int\nZERO = Ballot(0)"
 PARTS = """
 def say(cx, sender):
     line = " ".join([str(cx.now), "for"])
@@ -157,6 +159,19 @@ STYLES = {
     "time for a helper": logged("debug(f'{cx.now:.1f}', sender)", head=DEBUG),
     "time for a method": logged("self.log(f'{cx.now:.1f} {sender}')", head=DEBUG)._replace(
         member="def log(self, line): debug(line)"
+    ),
+    "alias of print": logged("log(cx.now)", head="log = print"),
+    "log that is off": logged("log(cx.now)", head="log = lambda *parts: None"),
+    "alias of a clock": logged("print(time(), now())", head=ALIASES),
+    "local time": logged("print(time.strftime('%X', time.localtime(time.time())))", CLOCKS),
+    "statistics": logged(
+        "VOTES[sender] += 1", head="from collections import Counter as C; VOTES = C()"
+    ),
+    "value beside an enum": Style(
+        "self.vote, self.role = Ballot(0), Role.VOTER",
+        "self.role is Role.VOTER and self.vote == ZERO",
+        "self.vote = Ballot(1)",
+        head=BALLOT,
     ),
     "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
     "installed package": Style(is_installed=True),
@@ -419,7 +434,7 @@ class Collects(pg.Protocol):
         cx.send(0, int(cx.me)) if cx.me != 0 else {0}.clear()
     def on_message(self, sender, number, cx):
         {0}.append(number)
-        store.log.append(number)
+        store.count.append(number)  # This log has the name of an attribute that is read.
         store.received += 1
         self.count += 1
         if self.count == 5:
@@ -435,7 +450,7 @@ lab = pg.Scenario(Collects, peers=6, invariants=[lambda it: not it.peers[0].stat
 def test_a_variable_is_a_gap_even_if_it_changes_back_or_is_of_another_module(
     name: str, seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    imported("acks, log, received = [], [], 0", tmp_path / "lib", monkeypatch, "store")
+    imported("acks, count, received = [], [], 0", tmp_path / "lib", monkeypatch, "store")
     lab = imported(OUTSIDE.format(name), tmp_path / "src", monkeypatch).lab
     found = lab.hunt(runs=3, seed=seed, kinds=[]) if seed else lab.check(0)
     assert found.broken or re.findall("`([^`]*)` changed", str(found.gaps)) == [name], found
@@ -458,6 +473,9 @@ class Uses(pg.Protocol):
     def error(self, value): self.value = value
     def both(self, line, value): print(line); self.error(value)
     def again(self, value, count=0): self.again(0, value) if value else self.error(count)
+    def keep(self, ctx): self.is_late = ctx > 0
+    def chosen(self): return self.keep
+    def note(self, value): LOG = self.times = []; LOG.append(value > 0)
     def echo(self, value): print(value); return value
     taken = property(lambda self: self.free.pop())
     def renew(self, cx):
@@ -519,6 +537,12 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("time.time", "self.two = [[], []]; one = self.two[time.time() > 0]; one.append(1)"),
         ("time.time", "self.two = [{}, {}]; one = self.two[time.time() > 0]; one[1] = 1"),
         ("time.time", "self.error(time.time() > 0)"),
+        ("time.time", "self.keep(time.time())"),
+        ("time.time", "self.chosen()(time.time())"),
+        ("time.time", "self.note(time.time())"),
+        ("SEEN", "SEEN[0] += 1; self.first = SEEN[0]"),
+        ("SEEN", "SEEN[0] = self.first = SEEN[0]"),
+        ("SEEN", "self.first = SEEN and 1"),
         ("time.time", "self.times = []; self.times.append(time.time() > 0)"),
         ("time.time", "print(1); self.is_late = time.time() > 0"),
     ],

@@ -254,6 +254,22 @@ def test_a_clean_up_may_wait_for_a_real_thread() -> None:
     assert flushed == [False]
 
 
+def test_a_real_thread_lets_no_clean_up_hang(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def application(peer: Any) -> None:
+        try:
+            await asyncio.to_thread(int)
+            await peer.run()
+        finally:
+            await asyncio.Event().wait()
+
+    monkeypatch.setattr("peerglass._world.runner._REAL_CLEAN_UP_SECONDS", 0.2)
+    with pytest.raises(AssertionError, match="own"), World() as world:
+        with pytest.warns(match="real thread"):
+            world.start("bob", application)
+            world.run_for(1)
+        raise AssertionError("own")
+
+
 def test_state_that_only_a_recovery_keeps_is_a_gap() -> None:
     async def test(world: World) -> None:
         async def application(_: object) -> None:

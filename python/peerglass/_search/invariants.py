@@ -18,6 +18,7 @@ from abc import ABCMeta
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from itertools import count
 from types import FunctionType, MemberDescriptorType, MethodType, ModuleType, SimpleNamespace
 from typing import Any, NamedTuple
 
@@ -31,7 +32,7 @@ _MAX_VALUES = 10_000
 _MAX_SIMULATED_VALUES = 500
 """The limit for handlers, and in a simulation, which may be one of thousands."""
 _ATOMS = (int, float, str, bytes)
-_KEPT_WORLDS, _SAMPLED_WORLDS = 100, (5, 10, 21, 42, 85)
+_KEPT_WORLDS, _SAMPLED_WORLDS = 100, (0, 4, 9, 20, 41, 84)
 """Variables may change back, so those of invariants and handlers are compared in these worlds."""
 _PLAIN_METACLASSES = (type, ABCMeta)
 """The grader's stand-ins have another, and fetch their attributes from another process."""
@@ -166,7 +167,7 @@ class Watch:
     """The variables of the invariants of one search, and those among them that are `memories`."""
 
     def __init__(self, invariants: Iterable[Any], protocols: probes.Classes = ()) -> None:
-        self._protocols, self.old, self._worlds = protocols, probes.shared_state(protocols), 0
+        self._protocols, self.old = protocols, probes.shared_state(protocols)
         self.watched = [_Variables(it) for it in invariants if it is not None]
         self._shared = [_Variables(it, _MAX_SIMULATED_VALUES) for it in protocols]
         blanks = {id(None), id(False)}  # They mark a set-up that must happen only once.
@@ -178,12 +179,13 @@ class Watch:
     def observing(self, invariants: Sequence[Any]) -> list[Any]:
         """Returns `invariants`, and a further one that keeps the worlds in which they hold."""
         self.watched += (own := [*map(_Variables, invariants)])
+        worlds, samples = count(), list[dict[str, str]]()
 
         def observer(world: World) -> None:
-            self._worlds += 1
-            if self._worlds in _SAMPLED_WORLDS:
-                changed = probes.shared_state(self._protocols).items() - self.old.items()
-                self.old.update((name, "") for name, _ in changed)  # No later value equals that.
+            if next(worlds) in _SAMPLED_WORLDS:
+                # The first sample is the measure, because a search replaces the clocks' aliases.
+                samples.append(now := probes.shared_state(self._protocols))
+                self.old.update((name, "") for name, _ in now.items() - samples[0].items())
             for variables in () if self._is_isolated else own:
                 variables.observe(world)
 

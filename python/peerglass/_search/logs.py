@@ -12,6 +12,7 @@ from collections import ChainMap, deque
 from collections.abc import Iterable
 from enum import IntEnum
 from io import TextIOWrapper
+from itertools import pairwise
 from pprint import pprint
 from types import CodeType, FrameType, FunctionType, ModuleType
 from typing import Any
@@ -23,16 +24,17 @@ _MAX_VALUES = 50_000
 _REFLECTION = {"globals", "eval", "exec", "import_module", "__import__", "modules"}
 """Code with these names can read any variable."""
 _ANY_ATTRIBUTE = {"getattr", "vars", "__dict__"}
-_NAMING = {*dis.hasname, *dis.haslocal, *dis.hasfree}
+_NAMING, _STORES = {*dis.hasname, *dis.haslocal, *dis.hasfree}, ("STORE_FAST", "STORE_GLOBAL")
 _COMPUTING = ("BINARY", "BUILD", "CALL_INTRINSIC", "CONVERT", "DICT", "EXTENDED", "FORMAT")
 _COMPUTING += ("JUMP_FORWARD", "KW_NAMES", "LIST", "LOAD", "PRECALL", "PUSH")
 _FORMATTERS = {"str", "repr", "int", "round", "len", "format", "join", "dumps", "strftime"}
+_FORMATTERS |= {"localtime", "gmtime", "ctime", "fromtimestamp", "timedelta"}
 _WRITERS = {"append", "appendleft", "extend", "add", "update"}
 _LEVELS = {"debug", "info", "warning", "error", "exception", "critical", "log"}
 _CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
 _Scope = ChainMap[str, Any]
 """The locals, globals and built-in names. The helpers that lead to them are under `_CALLERS`."""
-_CALLERS, _NO_DATA = "<callers>", {"self", "cx", "ctx"}
+_CALLERS = "<callers>"
 
 
 class _Fate(IntEnum):
@@ -56,16 +58,17 @@ def is_log(name: str, value: Any, handlers: list[FunctionType], invariants: Iter
         fate
         for it in handlers
         for code in codes_of(it.__code__)
-        for fate in _fates_of(code, name, ChainMap({}, it.__globals__, it.__builtins__), ())
+        for fate in _fates_of(code, name, ChainMap({}, it.__globals__, it.__builtins__))
     }
     is_written = isinstance(value, _CONTAINERS) and fates == {_Fate.LOGGED}
     return is_written and not _may_read(invariants, name, value)
 
 
-def _fates_of(code: CodeType, name: str, scope: _Scope, seen: tuple[str, ...]) -> list[_Fate]:
-    """Follows each reading of a variable."""
-    stores = ("STORE_FAST", "STORE_GLOBAL")
-    reads = (it for it in steps_of(code) if name in _names(it) and it.opname not in stores)
+def _fates_of(code: CodeType, name: str, scope: _Scope, seen: tuple[str, ...] = ()) -> list[_Fate]:
+    """Follows each reading of a variable, such as `lines` or `audit.lines`."""
+    *module, last = name.split(".")
+    steps = (it for before, it in pairwise(steps_of(code)) if {*module} <= {*_names(before)})
+    reads = (it for it in steps if last in _names(it) and it.opname not in _STORES)
     return [] if name in seen else [_fate(code, it.offset, scope, (*seen, name)) for it in reads]
 
 
@@ -99,7 +102,7 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
             if not (path and (is_target or path[-1] in _FORMATTERS)):
                 break
             span = text
-        elif not name.startswith(_COMPUTING):
+        elif not name.startswith(_COMPUTING + ("COPY", "SWAP") * (is_global and is_target)):
             break
     return _Fate.USED
 
@@ -116,8 +119,8 @@ def _logs(path: list[str], scope: _Scope) -> bool:
         return True
     if path[-1] == "write" and owners:
         return isinstance(owners[-1], TextIOWrapper) or owners[-1] in (sys.stdout, sys.stderr)
-    if path[-1] in _WRITERS:  # A global that is no log is a gap of its own.
-        return isinstance(found[0], _CONTAINERS) and path[0] not in scope.maps[0]
+    if path[-1] in _WRITERS:  # A handler's global that is no log is a gap of its own.
+        return isinstance(found[0], _CONTAINERS) and not {path[0], _CALLERS} & {*scope.maps[0]}
     function = getattr(function, "__func__", getattr(function, "func", function))
     is_known = path in (["cx", "step"], ["ctx", "step"]) or function in (print, pprint)
     return is_known or (type(function) is FunctionType and _only_logs(function, owners, scope))
@@ -128,9 +131,10 @@ def _only_logs(helper: FunctionType, owners: list[Any], scope: _Scope) -> bool:
     code, callers = helper.__code__, scope.get(_CALLERS, ())
     own = {"self": [None, *owners][-1], _CALLERS: (*callers, helper)}
     scope = ChainMap(own, helper.__globals__, helper.__builtins__)
-    names = inspect.signature(helper, follow_wrapped=False).parameters.keys() - _NO_DATA
-    fates = (fate for it in names for fate in _fates_of(code, it, scope, ()))
-    return helper not in callers and all(it is _Fate.LOGGED for it in fates)
+    names = inspect.signature(helper, follow_wrapped=False).parameters.keys() - {"self", "cx"}
+    fates = {fate for it in names if helper not in callers for fate in _fates_of(code, it, scope)}
+    # A function that ignores them is a log that is switched off. A method may be overridden.
+    return fates == {_Fate.LOGGED} or (bool(names) and not (fates or owners or callers))
 
 
 @functools.lru_cache(maxsize=256)

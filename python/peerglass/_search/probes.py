@@ -11,10 +11,12 @@ import functools
 import gc
 import pickle
 import random
+import re
 import sys
 from collections.abc import Iterator, Sequence
 from enum import Enum
-from itertools import groupby, pairwise
+from itertools import groupby, pairwise, product
+from operator import eq
 from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
@@ -34,7 +36,6 @@ _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
 
 Classes = Sequence[type[Protocol]]
-Snapshot = dict[str, str]
 
 
 class ReversedSet(set[Any]):
@@ -74,12 +75,12 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
     return None
 
 
-def shared_state(protocols: Classes) -> Snapshot:
+def shared_state(protocols: Classes) -> dict[str, str]:
     """Returns a snapshot of the variables outside `self` that the handlers of `protocols` name.
 
     These are class attributes, globals, closures and defaults, also of the code in `used_by`.
     """
-    modules, snapshot = {of.__module__ for of in _own_classes(protocols)}, Snapshot()
+    modules, snapshot = {of.__module__ for of in _own_classes(protocols)}, dict[str, str]()
     for name, value in _all_variables(protocols).items():
         if not isinstance(value, type | FunctionType | ModuleType):
             # The attributes of a library's objects, such as loggers, are its caches.
@@ -136,7 +137,7 @@ def _module_of(value: Any) -> str:
 
 
 def outside_inputs(
-    before: Snapshot, protocols: Classes, result: Result | None = None, readers: Sequence[Any] = ()
+    old: dict[str, str], protocols: Classes, result: Result | None = None, readers: Any = ()
 ) -> list[str]:
     """Returns a gap for each variable that has changed, unless it is a log without `readers`.
 
@@ -146,9 +147,10 @@ def outside_inputs(
     owners, variables = used_by(_own_classes(protocols)), _all_variables(protocols)
     functions = [it for it in (*owners, *variables.values()) if isinstance(it, FunctionType)]
     now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
+    classes = "|".join(rf"^{re.escape(it.__name__)}\." for it in owners if isinstance(it, type))
     # A cache may grow, unless handlers keep their state in it.
     is_stateful = result and result.difference and result.probed
-    changed = now.items() - before.items()
+    changed = now.items() - old.items()
     left.update(it for it in changed if is_stateful or not isinstance(variables[it[0]], _CACHE))
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
@@ -156,13 +158,12 @@ def outside_inputs(
         for name, value in now.items()
         if left.get(name) == value
         and not (result and result.replays and _is_time_or_cx(variables[name]))
-        and not is_log(name.split(".")[-1], variables[name], functions, readers)
+        and not is_log(re.sub(classes, "", name), variables[name], functions, readers)
     ]
 
 
 def _all_variables(protocols: Classes) -> dict[str, Any]:
-    owners = used_by(_own_classes(protocols))
-    return {name: value for variables in owners.values() for name, value in variables.items()}
+    return dict(pair for it in used_by(_own_classes(protocols)).values() for pair in it.items())
 
 
 def markers(protocols: Classes) -> set[type]:
@@ -178,10 +179,12 @@ def markers(protocols: Classes) -> set[type]:
 
 
 def _compared(code: CodeType) -> Iterator[tuple[str, str]]:
-    """Yields each name that a line uses as a whole, with each operation of that line."""
+    """Yields each name that begins or ends an operation, or shares a line with `in`, with that."""
     for _, line in groupby(pairwise(steps_of(code)), lambda it: it[1].positions.lineno):
         whole = [pair for pair in line if pair[1].opname not in ("LOAD_ATTR", "LOAD_METHOD")]
-        yield from ((str(it.argval), test.opname) for it, _ in whole for _, test in whole)
+        for (it, _), (_, test) in product(whole, whole):
+            if test.opname == "CONTAINS_OP" or any(map(eq, it.positions[2:], test.positions[2:])):
+                yield str(it.argval), test.opname
 
 
 def _is_time_or_cx(value: Any) -> bool:

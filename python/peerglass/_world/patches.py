@@ -19,6 +19,9 @@ class Watcher:
 
     watched: Any
 
+    def __repr__(self) -> str:
+        return repr(self.watched)
+
 
 def unwatched(value: Any) -> Any:
     # `isinstance` would wake the lazy proxies that some packages export.

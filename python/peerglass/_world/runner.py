@@ -29,6 +29,10 @@ _LAST_TURNS = 100
 _CLEAN_UP_SECONDS = 3600
 """A clean-up is cancelled after this simulated time. It may wait for a task that has ended."""
 
+_REAL_CLEAN_UP_SECONDS = 60
+"""In a world that has used a real thread or socket, this much real time must have passed too."""
+_REAL_PAUSE_SECONDS = 0.1
+
 
 class Runner:
     """Runs coroutines while a world advances."""
@@ -110,19 +114,22 @@ class Runner:
             self.loop.before_time = self.loop.after_time = None
             with self._running():
                 if self._is_isolated:
-                    self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again)
+                    self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, 0.0)
                 self._runner.close()
             with _outer_loop_suspended():
                 retire(self._killed)
 
-    def _cancel_again(self) -> None:
-        # Simulated time races ahead while a clean-up waits for something real.
-        if not self.inputs.escapes:
+    def _cancel_again(self, waited: float) -> None:
+        if self.inputs.escapes and waited < _REAL_CLEAN_UP_SECONDS:
+            # Simulated time races ahead of anything real, and `time.sleep` is simulated too.
+            threading.Event().wait(_REAL_PAUSE_SECONDS)
+            waited += _REAL_PAUSE_SECONDS
+        else:
             for task, _ in self.loop.tasks():
                 # That task is the runner's own, and ends with the generators.
                 if getattr(task.get_coro(), "__name__", None) != "shutdown_asyncgens":
                     task.cancel()
-            self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again)
+        self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, waited)
 
     def _check_idle(self) -> None:
         if self.loop.is_closed():

@@ -149,7 +149,7 @@ def _about_tests(outcomes: list[Outcome]) -> list[str]:
         notes.append(f"Out of time in {', '.join(late)}: grade again if the machine was busy.")
     if len({it.says for it in outcomes}) == 1:
         # All tests fail alike if the file cannot be imported.
-        notes += outcomes[0].says.splitlines()[-1:]
+        notes += outcomes[0].says.splitlines()[:1]
     return [*notes, reports._cap_note(outcomes)]
 
 
