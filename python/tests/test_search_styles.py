@@ -167,6 +167,17 @@ STYLES = {
     "statistics": logged(
         "VOTES[sender] += 1", head="from collections import Counter as C; VOTES = C()"
     ),
+    "statistics in a dict": logged("VOTES[sender] = VOTES.get(sender, 0) + 1", head="VOTES = {}"),
+    "helper with a level": logged(
+        "log(1, cx.now)", head="def log(level, line):\n if level > 0: print(line)"
+    ),
+    "helper with a file": logged(
+        "log(cx.now)", head="def log(line):\n with open('log', 'a') as it: it.write(f'{line}')"
+    ),
+    "helper with a list": logged("log(cx.now)", head="LOG = []\ndef log(line): LOG.append(line)"),
+    "helper with a context": logged(
+        "log(cx, cx.now)", head="def log(ctx, line): ctx.step('note', says=line)"
+    ),
     "value beside an enum": Style(
         "self.vote, self.role = Ballot(0), Role.VOTER",
         "self.role is Role.VOTER and self.vote == ZERO",
@@ -409,6 +420,7 @@ lab = pg.Scenario(Collects, peers=6, invariants=[lambda it: not it.peers[0].stat
         ("EMPTY", "None", "self.acks == ORDER and self.vote == EMPTY", "a marker"),
         ("EMPTY", "None", "self.acks == ORDER and EMPTY is self.vote", "a marker"),
         ("EMPTY", "None", "self.acks == ORDER and self.vote in (EMPTY, None)", "a marker"),
+        ("EMPTY", "None", "self.acks == ORDER and [0, self.vote] == [0, EMPTY]", "a marker"),
         ("names.NONE", "None", "self.acks == ORDER and self.vote is names.NONE", "a marker"),
         ("FROZEN", "None", "self.acks == ORDER and self.vote is FROZEN", "a marker"),
         ("None", "NOBODY", "self.acks == ORDER and timer is NOBODY", "`object()`"),
@@ -456,6 +468,16 @@ def test_a_variable_is_a_gap_even_if_it_changes_back_or_is_of_another_module(
     assert found.broken or re.findall("`([^`]*)` changed", str(found.gaps)) == [name], found
 
 
+def test_a_list_that_its_own_module_reads_is_no_log(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store = "acks, count, received = [], [], 0\ndef all(): return [*acks]"
+    imported(store, tmp_path / "lib", monkeypatch, "store")
+    source = OUTSIDE.replace("{0}.clear()", "0").replace("{0} ==", "store.all() ==")
+    lab = imported(source.format("store.acks"), tmp_path / "src", monkeypatch).lab
+    assert "`store.acks` changed" in str(lab.check(0).gaps)
+
+
 USES = """
 import time
 import peerglass as pg
@@ -467,7 +489,8 @@ class Journal:
 
 library = {{"__name__": "library", "LOG": LOG}}
 exec("def read(clock): return clock()\\ndef first(): return LOG[0]", library)
-read, first = library["read"], library["first"]
+exec("TIMES = []\\ndef record(time): TIMES.append(time)", library)
+read, first, record = library["read"], library["first"], library["record"]
 
 class Uses(pg.Protocol):
     def error(self, value): self.value = value
@@ -543,6 +566,8 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("SEEN", "SEEN[0] += 1; self.first = SEEN[0]"),
         ("SEEN", "SEEN[0] = self.first = SEEN[0]"),
         ("SEEN", "self.first = SEEN and 1"),
+        ("SEEN", "self.own = {}; self.own[0] = SEEN.get(0, 0) + 1"),
+        ("time.time", "record(time.time())"),
         ("time.time", "self.times = []; self.times.append(time.time() > 0)"),
         ("time.time", "print(1); self.is_late = time.time() > 0"),
     ],

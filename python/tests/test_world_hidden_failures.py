@@ -262,12 +262,24 @@ def test_a_real_thread_lets_no_clean_up_hang(monkeypatch: pytest.MonkeyPatch) ->
         finally:
             await asyncio.Event().wait()
 
-    monkeypatch.setattr("peerglass._world.runner._REAL_CLEAN_UP_SECONDS", 0.2)
+    monkeypatch.setattr("peerglass._world.runner._REAL_CLEAN_UP_SECONDS", 0)
     with pytest.raises(AssertionError, match="own"), World() as world:
         with pytest.warns(match="real thread"):
             world.start("bob", application)
             world.run_for(1)
         raise AssertionError("own")
+
+
+def test_a_world_waits_for_a_thread_that_outlasts_its_task(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def application(_: object) -> None:
+        await asyncio.to_thread(lambda: ended.append(threading.Event().wait(0.3)))
+
+    ended: list[bool] = []
+    monkeypatch.setattr("peerglass._world.runner._REAL_CLEAN_UP_SECONDS", 0)
+    with pytest.warns(match="real thread"), World() as world:
+        world.start("bob", application)
+        world.run_for(1)
+    assert ended == [False]
 
 
 def test_state_that_only_a_recovery_keeps_is_a_gap() -> None:

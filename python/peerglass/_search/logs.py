@@ -34,7 +34,7 @@ _LEVELS = {"debug", "info", "warning", "error", "exception", "critical", "log"}
 _CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
 _Scope = ChainMap[str, Any]
 """The locals, globals and built-in names. The helpers that lead to them are under `_CALLERS`."""
-_CALLERS = "<callers>"
+_CALLERS, _NO_DATA = "<callers>", {"self", "cx", "ctx", "level"}
 
 
 class _Fate(IntEnum):
@@ -67,8 +67,9 @@ def is_log(name: str, value: Any, handlers: list[FunctionType], invariants: Iter
 def _fates_of(code: CodeType, name: str, scope: _Scope, seen: tuple[str, ...] = ()) -> list[_Fate]:
     """Follows each reading of a variable, such as `lines` or `audit.lines`."""
     *module, last = name.split(".")
-    steps = (it for before, it in pairwise(steps_of(code)) if {*module} <= {*_names(before)})
-    reads = (it for it in steps if last in _names(it) and it.opname not in _STORES)
+    uses = (pair for pair in pairwise(steps_of(code)) if last in _names(pair[1]))
+    own = (it for of, it in uses if {*module} <= {*_names(of)} or it.opname == "LOAD_GLOBAL")
+    reads = (it for it in own if it.opname not in _STORES)
     return [] if name in seen else [_fate(code, it.offset, scope, (*seen, name)) for it in reads]
 
 
@@ -89,17 +90,17 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
         if at == last + 1 and name == "STORE_FAST":
             return min(_fates_of(code, step.argval, scope, seen), default=_Fate.LOGGED)
         if name.startswith(("STORE", "POP_TOP")) or None in text:
-            is_entry = is_global and is_target and name in ("STORE_SUBSCR", "STORE_GLOBAL")
+            is_own = is_global and (is_target or ".".join(_path(steps[:at], text)) == seen[0])
+            is_entry = is_own and name in ("STORE_SUBSCR", "STORE_GLOBAL")
             return _Fate.LOGGED if is_entry else _Fate.USED
         if text[::2] > span[::2] or text[1::2] < span[1::2]:
             continue
         last = at
         if name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX"):
-            callee = (it for it in steps[:at] if it.positions[::2] == text[::2])
-            path = [word for it in callee for word in _names(it)]
-            if path and (is_global and path[-1] in _WRITERS if is_target else _logs(path, scope)):
+            path = _path(steps[:at], text) or [""]
+            if is_global and path[-1] in _WRITERS if is_target else _logs(path, code, scope):
                 return _Fate.LOGGED
-            if not (path and (is_target or path[-1] in _FORMATTERS)):
+            if not (path[0] and (is_target or path[-1] in _FORMATTERS)):
                 break
             span = text
         elif not name.startswith(_COMPUTING + ("COPY", "SWAP") * (is_global and is_target)):
@@ -107,7 +108,12 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
     return _Fate.USED
 
 
-def _logs(path: list[str], scope: _Scope) -> bool:
+def _path(steps: list[Any], text: dis.Positions) -> list[str]:
+    """Returns the names with which a piece of source text begins."""
+    return [word for it in steps if it.positions[::2] == text[::2] for word in _names(it)]
+
+
+def _logs(path: list[str], code: CodeType, scope: _Scope) -> bool:
     """Returns whether a function, such as `["self", "logger", "info"]`, logs its arguments."""
     # Only the name of a logging method justifies running a property.
     look_up = getattr if path[-1] in (*_LEVELS, "write") else inspect.getattr_static
@@ -118,9 +124,10 @@ def _logs(path: list[str], scope: _Scope) -> bool:
     if path[-1] in _LEVELS and any(it is logging or isinstance(it, _LOGGERS) for it in owners):
         return True
     if path[-1] == "write" and owners:
-        return isinstance(owners[-1], TextIOWrapper) or owners[-1] in (sys.stdout, sys.stderr)
+        is_file = isinstance(owners[-1], TextIOWrapper) or owners[-1] in (sys.stdout, sys.stderr)
+        return is_file or (owners == [None] and "open" in code.co_names)  # It is opened later.
     if path[-1] in _WRITERS:  # A handler's global that is no log is a gap of its own.
-        return isinstance(found[0], _CONTAINERS) and not {path[0], _CALLERS} & {*scope.maps[0]}
+        return isinstance(found[0], _CONTAINERS) and path[0] not in scope.maps[0]
     function = getattr(function, "__func__", getattr(function, "func", function))
     is_known = path in (["cx", "step"], ["ctx", "step"]) or function in (print, pprint)
     return is_known or (type(function) is FunctionType and _only_logs(function, owners, scope))
@@ -129,9 +136,11 @@ def _logs(path: list[str], scope: _Scope) -> bool:
 def _only_logs(helper: FunctionType, owners: list[Any], scope: _Scope) -> bool:
     """Returns whether a user's function, or a method of the last owner, logs all its arguments."""
     code, callers = helper.__code__, scope.get(_CALLERS, ())
-    own = {"self": [None, *owners][-1], _CALLERS: (*callers, helper)}
-    scope = ChainMap(own, helper.__globals__, helper.__builtins__)
-    names = inspect.signature(helper, follow_wrapped=False).parameters.keys() - {"self", "cx"}
+    # No search watches the containers of another module, so they are no better than locals.
+    own = {} if helper.__globals__ is scope.maps[1] and not callers else {**helper.__globals__}
+    own |= dict.fromkeys(code.co_varnames) | {"self": [None, *owners][-1]}
+    scope = ChainMap(own | {_CALLERS: (*callers, helper)}, helper.__globals__, helper.__builtins__)
+    names = inspect.signature(helper, follow_wrapped=False).parameters.keys() - _NO_DATA
     fates = {fate for it in names if helper not in callers for fate in _fates_of(code, it, scope)}
     # A function that ignores them is a log that is switched off. A method may be overridden.
     return fates == {_Fate.LOGGED} or (bool(names) and not (fates or owners or callers))

@@ -179,11 +179,11 @@ def markers(protocols: Classes) -> set[type]:
 
 
 def _compared(code: CodeType) -> Iterator[tuple[str, str]]:
-    """Yields each name that begins or ends an operation, or shares a line with `in`, with that."""
+    """Yields each name of a line with each of its operations, but `is` only with an operand."""
     for _, line in groupby(pairwise(steps_of(code)), lambda it: it[1].positions.lineno):
         whole = [pair for pair in line if pair[1].opname not in ("LOAD_ATTR", "LOAD_METHOD")]
         for (it, _), (_, test) in product(whole, whole):
-            if test.opname == "CONTAINS_OP" or any(map(eq, it.positions[2:], test.positions[2:])):
+            if test.opname != "IS_OP" or any(map(eq, it.positions[2:], test.positions[2:])):
                 yield str(it.argval), test.opname
 
 

@@ -172,8 +172,9 @@ class Inputs:
         self.escapes.add(what)
         if not self.loop.is_ending:
             self._warn(
-                f"{self.loop.process} uses a real {what}, which the world does not simulate: it "
-                f"may outlive a crash, and the seed may not repeat the run; {_REMEDIES[what]}"
+                f"{self.loop.process} uses a real {what}, which the world does not simulate: "
+                "timeouts can expire while it works, it may outlive a crash, and the seed may not "
+                f"repeat the run; {_REMEDIES[what]}"
             )
 
     def _warn(self, text: str) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import signal
 import threading
+import time
 import traceback
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
@@ -31,7 +32,9 @@ _CLEAN_UP_SECONDS = 3600
 
 _REAL_CLEAN_UP_SECONDS = 60
 """In a world that has used a real thread or socket, this much real time must have passed too."""
-_REAL_PAUSE_SECONDS = 0.1
+
+_OWN_TASKS = ("shutdown_asyncgens", "shutdown_default_executor")
+"""These tasks of the runner end with the generators and with the threads."""
 
 
 class Runner:
@@ -114,22 +117,18 @@ class Runner:
             self.loop.before_time = self.loop.after_time = None
             with self._running():
                 if self._is_isolated:
-                    self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, 0.0)
+                    self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, _real_time())
                 self._runner.close()
             with _outer_loop_suspended():
                 retire(self._killed)
 
-    def _cancel_again(self, waited: float) -> None:
-        if self.inputs.escapes and waited < _REAL_CLEAN_UP_SECONDS:
-            # Simulated time races ahead of anything real, and `time.sleep` is simulated too.
-            threading.Event().wait(_REAL_PAUSE_SECONDS)
-            waited += _REAL_PAUSE_SECONDS
-        else:
+    def _cancel_again(self, start: float) -> None:
+        # Simulated time races ahead while a clean-up waits for something real.
+        if not self.inputs.escapes or _real_time() > start + _REAL_CLEAN_UP_SECONDS:
             for task, _ in self.loop.tasks():
-                # That task is the runner's own, and ends with the generators.
-                if getattr(task.get_coro(), "__name__", None) != "shutdown_asyncgens":
+                if getattr(task.get_coro(), "__name__", None) not in _OWN_TASKS:
                     task.cancel()
-        self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, waited)
+        self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, start)
 
     def _check_idle(self) -> None:
         if self.loop.is_closed():
@@ -203,3 +202,8 @@ def _outer_loop_suspended() -> Iterator[None]:
                 signal.signal(signal.SIGINT, signal.default_int_handler)
                 undo.callback(signal.signal, signal.SIGINT, handler)
         yield
+
+
+def _real_time() -> float:
+    with outside():
+        return time.monotonic()
