@@ -478,6 +478,28 @@ def test_a_list_that_its_own_module_reads_is_no_log(
     assert "`store.acks` changed" in str(lab.check(0).gaps)
 
 
+WRAPPER = """
+import peerglass as pg
+import library
+
+class Wraps(pg.Protocol):
+    def on_command(self, command, cx):
+        self.cx, library.clock = cx, lambda: cx.now
+        self.is_late = library.is_late()
+
+asks, early = [pg.ask(0, 0)], lambda it: not getattr(it.peers[0].state, "is_late", False)
+lab = pg.Scenario(Wraps, peers=1, asks=asks, invariants=[early])
+"""
+
+
+def test_a_wrapper_may_replace_the_clock_of_a_library(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    library = "clock = float\ndef is_late(): return clock() > 10**6"
+    imported(library, tmp_path / "lib", monkeypatch, "library")
+    assert not imported(WRAPPER, tmp_path / "src", monkeypatch).lab.hunt(runs=20, kinds=[])
+
+
 USES = """
 import time
 import peerglass as pg

@@ -234,7 +234,7 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
             variables[name] = cell.cell_contents
     for name, of in [*variables.items()]:  # A number in another module is mostly a statistic.
         members = vars(of) if type(of) is ModuleType and is_users_module(of.__name__) else {}
-        named = ((key, members.get(key, 0)) for key in names(code, ("_ATTR", "_METHOD")))
+        named = ((key, members.get(key, 0)) for key in names(code, ("LOAD_ATTR", "_METHOD")))
         variables |= {f"{name}.{key}": it for key, it in named if not isinstance(it, int | float)}
     variables[f"{owner.__qualname__}.__defaults__"] = (owner.__defaults__, owner.__kwdefaults__)
     return variables
