@@ -184,6 +184,11 @@ STYLES = {
         "self.vote = Ballot(1)",
         head=BALLOT,
     ),
+    "shared settings": Style(
+        "self.vote, self.settings = None, SETTINGS",
+        "self.vote is None and len(vars(SETTINGS)) >= 0",
+        head="class Settings: pass\nSETTINGS = Settings()",
+    ),
     "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
     "installed package": Style(is_installed=True),
 }
@@ -438,7 +443,7 @@ def test_a_copy_hides_no_bug_that_needs_one_order_in_120(
 OUTSIDE = """
 import peerglass as pg
 import store
-acks = []
+acks, count = [], str
 
 class Collects(pg.Protocol):
     def start(self, cx):
@@ -446,7 +451,7 @@ class Collects(pg.Protocol):
         cx.send(0, int(cx.me)) if cx.me != 0 else {0}.clear()
     def on_message(self, sender, number, cx):
         {0}.append(number)
-        store.count.append(number)  # This log has the name of an attribute that is read.
+        store.count.append(count(number))  # An attribute and a global share this log's name.
         store.received += 1
         self.count += 1
         if self.count == 5:
@@ -484,7 +489,7 @@ import library
 
 class Wraps(pg.Protocol):
     def on_command(self, command, cx):
-        self.cx, library.clock = cx, lambda: cx.now
+        self.cx, library.now = cx, lambda: cx.now
         self.is_late = library.is_late()
 
 asks, early = [pg.ask(0, 0)], lambda it: not getattr(it.peers[0].state, "is_late", False)
@@ -495,7 +500,7 @@ lab = pg.Scenario(Wraps, peers=1, asks=asks, invariants=[early])
 def test_a_wrapper_may_replace_the_clock_of_a_library(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    library = "clock = float\ndef is_late(): return clock() > 10**6"
+    library = "now = float\ndef is_late(): return now() > 10**6"
     imported(library, tmp_path / "lib", monkeypatch, "library")
     assert not imported(WRAPPER, tmp_path / "src", monkeypatch).lab.hunt(runs=20, kinds=[])
 
@@ -508,6 +513,10 @@ LOG, SEEN, CALLS, OTHER = [0], {{0: 0}}, {{0: print}}, []
 class Journal:
     def info(self, value): self.value = getattr(self, "value", ()), value
     write = add = update = info
+    def open(self): return self
+    def beat(self, time): BEATS.append(time)
+
+BEATS, JOURNAL = [], Journal()
 
 library = {{"__name__": "library", "LOG": LOG}}
 exec("def read(clock): return clock()\\ndef first(): return LOG[0]", library)
@@ -519,6 +528,8 @@ class Uses(pg.Protocol):
     def both(self, line, value): print(line); self.error(value)
     def again(self, value, count=0): self.again(0, value) if value else self.error(count)
     def keep(self, ctx): self.is_late = ctx > 0
+    def gauge(self, level, reason): self.is_late = level > 0; print(reason)
+    def persist(self, time): wal = JOURNAL.open(); wal.write(time)
     def chosen(self): return self.keep
     def note(self, value): LOG = self.times = []; LOG.append(value > 0)
     def echo(self, value): print(value); return value
@@ -590,6 +601,9 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("SEEN", "self.first = SEEN and 1"),
         ("SEEN", "self.own = {}; self.own[0] = SEEN.get(0, 0) + 1"),
         ("time.time", "record(time.time())"),
+        ("time.time", "JOURNAL.beat(time.time())"),
+        ("time.time", "self.gauge(time.time(), 'full')"),
+        ("time.time", "self.persist(time.time())"),
         ("time.time", "self.times = []; self.times.append(time.time() > 0)"),
         ("time.time", "print(1); self.is_late = time.time() > 0"),
     ],

@@ -34,7 +34,7 @@ _LEVELS = {"debug", "info", "warning", "error", "exception", "critical", "log"}
 _CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
 _Scope = ChainMap[str, Any]
 """The locals, globals and built-in names. The helpers that lead to them are under `_CALLERS`."""
-_CALLERS, _NO_DATA = "<callers>", {"self", "cx", "ctx", "level"}
+_CALLERS = "<callers>"
 
 
 class _Fate(IntEnum):
@@ -54,12 +54,11 @@ def is_logged(frame: FrameType | None = None) -> bool:
 
 def is_log(name: str, value: Any, handlers: list[FunctionType], invariants: Iterable[Any]) -> bool:
     """Returns whether `handlers` only fill or print a container, and no invariant reads it."""
-    fates = {
-        fate
-        for it in handlers
-        for code in codes_of(it.__code__)
-        for fate in _fates_of(code, name, ChainMap({}, it.__globals__, it.__builtins__))
-    }
+    fates, last = set[_Fate](), name.split(".")[-1]
+    for it in handlers:
+        own = last if it.__globals__.get(last) is value else name
+        for code in codes_of(it.__code__):
+            fates.update(_fates_of(code, own, ChainMap({}, it.__globals__, it.__builtins__)))
     is_written = isinstance(value, _CONTAINERS) and fates == {_Fate.LOGGED}
     return is_written and not _may_read(invariants, name, value)
 
@@ -67,9 +66,8 @@ def is_log(name: str, value: Any, handlers: list[FunctionType], invariants: Iter
 def _fates_of(code: CodeType, name: str, scope: _Scope, seen: tuple[str, ...] = ()) -> list[_Fate]:
     """Follows each reading of a variable, such as `lines` or `audit.lines`."""
     *module, last = name.split(".")
-    uses = (pair for pair in pairwise(steps_of(code)) if last in _names(pair[1]))
-    own = (it for of, it in uses if {*module} <= {*_names(of)} or it.opname == "LOAD_GLOBAL")
-    reads = (it for it in own if it.opname not in _STORES)
+    steps = (it for before, it in pairwise(steps_of(code)) if {*module} <= {*_names(before)})
+    reads = (it for it in steps if last in _names(it) and it.opname not in _STORES)
     return [] if name in seen else [_fate(code, it.offset, scope, (*seen, name)) for it in reads]
 
 
@@ -125,7 +123,8 @@ def _logs(path: list[str], code: CodeType, scope: _Scope) -> bool:
         return True
     if path[-1] == "write" and owners:
         is_file = isinstance(owners[-1], TextIOWrapper) or owners[-1] in (sys.stdout, sys.stderr)
-        return is_file or (owners == [None] and "open" in code.co_names)  # It is opened later.
+        opens = (it.opname == "LOAD_GLOBAL" and it.argval == "open" for it in steps_of(code))
+        return is_file or (owners == [None] and any(opens))  # That local has no value yet.
     if path[-1] in _WRITERS:  # A handler's global that is no log is a gap of its own.
         return isinstance(found[0], _CONTAINERS) and path[0] not in scope.maps[0]
     function = getattr(function, "__func__", getattr(function, "func", function))
@@ -136,11 +135,14 @@ def _logs(path: list[str], code: CodeType, scope: _Scope) -> bool:
 def _only_logs(helper: FunctionType, owners: list[Any], scope: _Scope) -> bool:
     """Returns whether a user's function, or a method of the last owner, logs all its arguments."""
     code, callers = helper.__code__, scope.get(_CALLERS, ())
-    # No search watches the containers of another module, so they are no better than locals.
-    own = {} if helper.__globals__ is scope.maps[1] and not callers else {**helper.__globals__}
+    # A search may not watch the containers of a method or another module, so they count as locals.
+    is_watched = helper.__globals__ is scope.maps[1] and not (callers or owners)
+    own = {} if is_watched else {**helper.__globals__}
     own |= dict.fromkeys(code.co_varnames) | {"self": [None, *owners][-1]}
     scope = ChainMap(own | {_CALLERS: (*callers, helper)}, helper.__globals__, helper.__builtins__)
-    names = inspect.signature(helper, follow_wrapped=False).parameters.keys() - _NO_DATA
+    stores = any(it.opname in ("STORE_ATTR", "STORE_SUBSCR") for it in steps_of(code))
+    no_data = {"self", "cx"} if stores else {"self", "cx", "ctx", "level"}
+    names = inspect.signature(helper, follow_wrapped=False).parameters.keys() - no_data
     fates = {fate for it in names if helper not in callers for fate in _fates_of(code, it, scope)}
     # A function that ignores them is a log that is switched off. A method may be overridden.
     return fates == {_Fate.LOGGED} or (bool(names) and not (fates or owners or callers))

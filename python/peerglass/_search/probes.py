@@ -32,10 +32,12 @@ from peerglass.protocol import Protocol
 _CHANNEL = "__peerglass_channel__"
 """The attribute of the grader's stand-in for a class, whose code is in the solution's process."""
 _CACHE, _TESTS = type(functools.cache(len)), ("IS_OP", "COMPARE_OP", "CONTAINS_OP")
+_LOADS = ("LOAD_ATTR", "LOAD_METHOD")
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
 
 Classes = Sequence[type[Protocol]]
+Snapshot = dict[str, str]
 
 
 class ReversedSet(set[Any]):
@@ -75,12 +77,12 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
     return None
 
 
-def shared_state(protocols: Classes) -> dict[str, str]:
+def shared_state(protocols: Classes) -> Snapshot:
     """Returns a snapshot of the variables outside `self` that the handlers of `protocols` name.
 
     These are class attributes, globals, closures and defaults, also of the code in `used_by`.
     """
-    modules, snapshot = {of.__module__ for of in _own_classes(protocols)}, dict[str, str]()
+    modules, snapshot = {of.__module__ for of in _own_classes(protocols)}, Snapshot()
     for name, value in _all_variables(protocols).items():
         if not isinstance(value, type | FunctionType | ModuleType):
             # The attributes of a library's objects, such as loggers, are its caches.
@@ -137,7 +139,7 @@ def _module_of(value: Any) -> str:
 
 
 def outside_inputs(
-    old: dict[str, str], protocols: Classes, result: Result | None = None, readers: Any = ()
+    old: Snapshot, protocols: Classes, result: Result | None = None, readers: Sequence[Any] = ()
 ) -> list[str]:
     """Returns a gap for each variable that has changed, unless it is a log without `readers`.
 
@@ -179,11 +181,13 @@ def markers(protocols: Classes) -> set[type]:
 
 
 def _compared(code: CodeType) -> Iterator[tuple[str, str]]:
-    """Yields each name of a line with each of its operations, but `is` only with an operand."""
+    """Yields each operation with its operands, or if it looks into containers, its line's names."""
     for _, line in groupby(pairwise(steps_of(code)), lambda it: it[1].positions.lineno):
-        whole = [pair for pair in line if pair[1].opname not in ("LOAD_ATTR", "LOAD_METHOD")]
+        whole = [pair for pair in line if pair[1].opname not in _LOADS]
+        is_built = any(it.opname.startswith("BUILD") for _, it in whole)
         for (it, _), (_, test) in product(whole, whole):
-            if test.opname != "IS_OP" or any(map(eq, it.positions[2:], test.positions[2:])):
+            is_deep = test.opname == "CONTAINS_OP" or (is_built and test.opname == "COMPARE_OP")
+            if is_deep or any(map(eq, it.positions[2:], test.positions[2:])):
                 yield str(it.argval), test.opname
 
 
@@ -234,7 +238,9 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
             variables[name] = cell.cell_contents
     for name, of in [*variables.items()]:  # A number in another module is mostly a statistic.
         members = vars(of) if type(of) is ModuleType and is_users_module(of.__name__) else {}
-        named = ((key, members.get(key, 0)) for key in names(code, ("LOAD_ATTR", "_METHOD")))
+        pairs = (pair for it in codes_of(code) if members for pair in pairwise(steps_of(it)))
+        keys = (it.argval for first, it in pairs if first.argval == name and it.opname in _LOADS)
+        named = ((key, members.get(key, 0)) for key in keys)
         variables |= {f"{name}.{key}": it for key, it in named if not isinstance(it, int | float)}
     variables[f"{owner.__qualname__}.__defaults__"] = (owner.__defaults__, owner.__kwdefaults__)
     return variables
