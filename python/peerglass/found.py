@@ -251,16 +251,19 @@ def _covered(result: Result) -> str:
         skipped = f", {len(result.skipped)} of which cannot happen" if result.skipped else ""
         others = f", and {result.runs - 1:,} runs like it" if result.runs > 1 else ""
         return f"the {count} events of the counterexample{skipped}{others}"
-    most = request.max_faults if request.method == "hunt" else result.covered
-    faults = f"at most {most} fault{'s' * (most != 1)}" if most else "no fault"
     if request.method == "hunt":
-        return f"{_counted(result.runs, 'random run')} with {faults}"
+        runs = _counted(result.runs, "random run")
+        return f"{runs} with {_at_most(request.max_faults)}"
     if result.complete and not result.gaps:
         return "every reachable state"
     if result.covered is None:
         return f"the first {result.states:,} states"
     length = "" if request.events is None else f" and at most {request.events} events"
-    return f"{'some' if result.sampled else 'all'} runs with {faults}{length}"
+    return f"{'some' if result.sampled else 'all'} runs with {_at_most(result.covered)}{length}"
+
+
+def _at_most(faults: int) -> str:
+    return {0: "no fault", 1: "at most 1 fault"}.get(faults, f"at most {faults} faults")
 
 
 def _story(finding: Finding) -> list[str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 import math
 import operator
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from time import monotonic
@@ -69,7 +69,9 @@ class Request:
     """Grows while any search of this process advances, even without calling Python code."""
 
     @contextmanager
-    def running(self, model: dict[str, bool], progress: Progress | bool | None) -> Iterator[None]:
+    def running(
+        self, model: Mapping[str, bool], progress: Progress | bool | None
+    ) -> Iterator[None]:
         """Starts the clock, shows the progress, and lets Ctrl-C end the search."""
         self.fifo, self._start = model.get("fifo", False), monotonic()
         self.permanent_crashes = model.get("permanent_crashes", False)

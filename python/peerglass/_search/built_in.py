@@ -49,11 +49,8 @@ class _Judge:
         return finding and self.findings.setdefault(finding.says, finding).says
 
     def _finding(self, peers: list[tuple[bool, Entries, Entries]]) -> Finding | None:
-        seen: list[SeenPeer] = []
-        for number, (is_up, fields, events) in enumerate(peers):
-            state = state_of((kind, 0.0, it) for kind, it in fields)
-            seen.append(SeenPeer(Peer(number), state, is_up, [Event(*it) for it in events]))
-        broken, untimed = _native.judge_world(self._invariants, world := World(tuple(seen)))
+        world = World(tuple(_seen(number, *peer) for number, peer in enumerate(peers)))
+        broken, untimed = _native.judge_world(self._invariants, world)
         self.gaps.update(untimed)
         if broken:
             violation = Violation.of_function(*broken)
@@ -61,6 +58,11 @@ class _Judge:
         if self._goal and self._goal(world):
             return Finding(f"the goal `{name_of(self._goal)}` is reached", reached=True)
         return None
+
+
+def _seen(number: int, is_up: bool, fields: Entries, events: Entries) -> SeenPeer:
+    state = state_of((kind, 0.0, it) for kind, it in fields)
+    return SeenPeer(Peer(number), state, is_up, [Event(*it) for it in events])
 
 
 def search(scenario: Resolved, request: Request) -> Result:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 import tomllib
+from collections.abc import Mapping
 from pathlib import Path
 
 from peerglass import _native
@@ -21,7 +22,10 @@ _DEFAULT_DURATION = "30 s"
 
 
 def run(
-    scenario: Resolved, request: Request, model: classes.Keys, progress: Progress | bool | None
+    scenario: Resolved,
+    request: Request,
+    model: Mapping[str, bool],
+    progress: Progress | bool | None,
 ) -> Result:
     """Makes a search. `model` overrides the scenario's."""
     request.has_duration, request.rngs = "duration" in scenario.keys, SearchRngs(())

@@ -32,8 +32,10 @@ _MAX_VALUES = 10_000
 _MAX_SIMULATED_VALUES = 500
 """The limit for handlers, and in a simulation, which may be one of thousands."""
 _ATOMS = (int, float, str, bytes)
-_KEPT_WORLDS, _SAMPLED_WORLDS = 100, (0, 4, 9, 20, 41, 84)
-"""Variables may change back, so those of invariants and handlers are compared in these worlds."""
+_KEPT_WORLDS = 100
+"""An invariant's variables may change back, so they are compared in each of these first worlds."""
+_SAMPLED_WORLDS = (0, 4, 9, 20, 41, 84)
+"""The handlers' variables are compared only in these."""
 _PLAIN_METACLASSES = (type, ABCMeta)
 """The grader's stand-ins have another, and fetch their attributes from another process."""
 _MEMORY = (
@@ -157,6 +159,10 @@ def _set_aside(watched: Sequence[_Variables]) -> Callable[[], None]:
     return lambda: _write(present)
 
 
+def _has_blank(contents: Contents) -> bool:
+    return any(it is None or it is False for it in contents)
+
+
 def _write(snapshot: Iterable[tuple[Place, Contents]]) -> None:
     for place, old in snapshot:
         if not _is_same(place.read(), old):
@@ -170,16 +176,15 @@ class Watch:
         self._protocols, self.old = protocols, probes.shared_state(protocols)
         self.watched = [_Variables(it) for it in invariants if it is not None]
         self._shared = [_Variables(it, _MAX_SIMULATED_VALUES) for it in protocols]
-        blanks = {id(None), id(False)}  # They mark a set-up that must happen only once.
-        for it in self._shared:
-            it.initial = [pair for pair in it.initial if blanks.isdisjoint(map(id, pair[1]))]
+        for it in self._shared:  # These values mark a set-up that must happen only once.
+            it.initial = [(place, old) for place, old in it.initial if not _has_blank(old)]
         self.memories: list[_Variables] = []
         self._is_isolated = False
 
     def observing(self, invariants: Sequence[Any]) -> list[Any]:
         """Returns `invariants`, and a further one that keeps the worlds in which they hold."""
         self.watched += (own := [*map(_Variables, invariants)])
-        worlds, samples = count(), list[dict[str, str]]()
+        worlds, samples = count(), list[probes.Snapshot]()
 
         def observer(world: World) -> None:
             if next(worlds) in _SAMPLED_WORLDS:
@@ -278,8 +283,10 @@ def _attribute(owner: Any, name: str) -> Place:
             return [getattr(owner, name)]
         return []
 
-    key = id(owner), name
-    return Place(key, read, lambda old: setattr(owner, name, *old) if old else delattr(owner, name))
+    def write(old: Contents) -> None:
+        return setattr(owner, name, old[0]) if old else delattr(owner, name)
+
+    return Place((id(owner), name), read, write)
 
 
 def _slots(value: Any) -> list[Place]:

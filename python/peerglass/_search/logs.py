@@ -24,7 +24,8 @@ _MAX_VALUES = 50_000
 _REFLECTION = {"globals", "eval", "exec", "import_module", "__import__", "modules"}
 """Code with these names can read any variable."""
 _ANY_ATTRIBUTE = {"getattr", "vars", "__dict__"}
-_NAMING, _STORES = {*dis.hasname, *dis.haslocal, *dis.hasfree}, ("STORE_FAST", "STORE_GLOBAL")
+_NAMING = {*dis.hasname, *dis.haslocal, *dis.hasfree}
+_STORES = ("STORE_FAST", "STORE_GLOBAL")
 _COMPUTING = ("BINARY", "BUILD", "CALL_INTRINSIC", "CONVERT", "DICT", "EXTENDED", "FORMAT")
 _COMPUTING += ("JUMP_FORWARD", "KW_NAMES", "LIST", "LOAD", "PRECALL", "PUSH")
 _FORMATTERS = {"str", "repr", "int", "round", "len", "format", "join", "dumps", "strftime"}
@@ -96,7 +97,8 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: tuple[str, ...] = ()
         last = at
         if name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX"):
             path = _path(steps[:at], text) or [""]
-            if is_global and path[-1] in _WRITERS if is_target else _logs(path, code, scope):
+            is_filled = is_target and is_global and path[-1] in _WRITERS
+            if is_filled or (not is_target and _logs(path, code, scope)):
                 return _Fate.LOGGED
             if not (path[0] and (is_target or path[-1] in _FORMATTERS)):
                 break

@@ -165,7 +165,8 @@ def outside_inputs(
 
 
 def _all_variables(protocols: Classes) -> dict[str, Any]:
-    return dict(pair for it in used_by(_own_classes(protocols)).values() for pair in it.items())
+    owners = used_by(_own_classes(protocols))
+    return {name: value for variables in owners.values() for name, value in variables.items()}
 
 
 def markers(protocols: Classes) -> set[type]:

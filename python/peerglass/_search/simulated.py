@@ -28,6 +28,9 @@ from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass.protocol import InvariantViolated
 from peerglass.run import Run
 
+Table = Any
+"""A fault as a table of a scenario file."""
+
 _RECHECKED_SEEDS = 10
 """A changed protocol draws other random numbers, so the saved seed alone may miss its bug."""
 
@@ -39,6 +42,8 @@ _SLOW_RUN_SECONDS = 5.0
 
 _RUNS_PER_REPETITION = 6
 """A hunt that passes repeats a run if that adds at most one in this many."""
+
+_LOG = logging.getLogger("peerglass.hunt")
 
 _SAMPLED = "a violation of a Python invariant lasts until the next of its 21 evaluations"
 
@@ -78,7 +83,7 @@ def recheck(case: Resolved, request: Request) -> Result:
     return result
 
 
-def as_call(seed: int, faults: Sequence[Any]) -> str:
+def as_call(seed: int, faults: Sequence[Table]) -> str:
     """Returns the call that repeats a simulation with these further faults."""
     return f"simulate(seed={seed}, faults={[*faults]})" if faults else f"simulate(seed={seed})"
 
@@ -93,7 +98,7 @@ def _implied_keys(scenario: Resolved) -> dict[str, bool]:
     return keys
 
 
-def fault_lines(faults: Sequence[Any]) -> list[str]:
+def fault_lines(faults: Sequence[Table]) -> list[str]:
     """Formats the faults of a case for its report."""
     return [f"     fault    {json.dumps(it)}" for it in faults]
 
@@ -109,7 +114,7 @@ def recorded(case: Resolved) -> Run:
 
 class _Trial(NamedTuple):
     seed: int
-    faults: list[Any]
+    faults: list[Table]
     error: Exception | None = None
     summary: Mapping[str, Any] = {}
 
@@ -125,7 +130,7 @@ class _Runs:
     _scenario: Resolved
     _request: Request
     _reset: Callable[[], None]
-    _again: Callable[[int, list[Any]], str]
+    _again: Callable[[int, list[Table]], str]
     _handlers: Watch
     count: int = 0
     failure: _Trial | None = None
@@ -137,7 +142,7 @@ class _Runs:
     _overdue: int | None = None
     """The seed of the run that the time limit has ended."""
 
-    def fails(self, seed: int, faults: list[Any] | str) -> bool:
+    def fails(self, seed: int, faults: list[Table] | str) -> bool:
         """Makes a run, whose faults may be TOML. After a failure, only one of its type counts."""
         tables = tomllib.loads(faults).get("fault", []) if isinstance(faults, str) else faults
         self.count += not self.failure
@@ -204,7 +209,7 @@ class _Runs:
         once = f"the run with seed {found.seed} fails only once ({summary(found.error)})"
         return None if recurs else once
 
-    def _run(self, seed: int, faults: list[Any], seconds: float = math.inf) -> _Trial:
+    def _run(self, seed: int, faults: list[Table], seconds: float = math.inf) -> _Trial:
         self._reset()
         progress = partial(self._on_progress, seed, monotonic(), seconds)
         again = self._again(seed, faults)
@@ -229,7 +234,7 @@ class _Runs:
         if elapsed > min(seconds, _SLOW_RUN_SECONDS) and not self._has_logged:
             self._has_logged = True
             slow = f"the run with seed {seed} has taken {elapsed:.0f} s for {share:.0%} of its time"
-            logging.getLogger("peerglass.hunt").warning("%s; %s", slow, _remedy(self._scenario))
+            _LOG.warning("%s; %s", slow, _remedy_for_slow_runs(self._scenario))
         if elapsed > seconds:
             raise _Stop
         try:
@@ -238,7 +243,7 @@ class _Runs:
             raise _Stop from error
 
 
-def _remedy(scenario: Resolved) -> str:
+def _remedy_for_slow_runs(scenario: Resolved) -> str:
     if not (scenario.protocol and scenario.invariants and scenario.keys.get("every_event")):
         return "for more runs, use fewer peers or a shorter `duration`"
     return (
