@@ -347,3 +347,58 @@ def test_the_report_names_an_excused_exception() -> None:
     found = World.hunt(handling(lambda message: message.valeu), **NO_FAULTS)
     assert not found
     assert "excused: a handler raises AttributeError at test_world_hidden_failures.py" in str(found)
+
+
+async def gives_up() -> None:
+    pytest.fail("planted")
+
+
+def collected(*work: Any) -> Any:
+    return asyncio.gather(*work, return_exceptions=True)
+
+
+async def counts_results(_: object) -> None:
+    assert len(await collected(refuse(), write())) == 2
+
+
+async def stops_collecting(_: object) -> None:
+    with contextlib.suppress(TimeoutError):
+        await asyncio.wait_for(collected(write(), asyncio.sleep(9)), 2)
+
+
+@pytest.mark.parametrize(
+    "handler",
+    [
+        lambda _: collected(refuse(), write()),
+        lambda _: collected(gives_up()),
+        lambda _: collected(asyncio.shield(write())),
+        lambda _: collected(asyncio.gather(write())),
+        lambda _: collected(collected(write())),
+        counts_results,
+        stops_collecting,
+    ],
+)
+def test_results_of_gather_that_are_never_read_hide_no_assertion(handler: Any) -> None:
+    assert "planted" in str(World.hunt(handling(handler), **NO_FAULTS).broken)
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        lambda results, _: results[0],
+        lambda results, _: [*results],
+        lambda results, _: [None] + results,  # noqa: RUF005
+        lambda results, _: results.pop(),
+        lambda results, _: f"{results}",
+        lambda _, task: task.exception(),
+    ],
+)
+def test_a_handler_may_read_an_assertion_that_gather_returns(read: Any) -> None:
+    async def handler(_: object) -> None:
+        await collected(refuse())
+        task = asyncio.create_task(write())
+        seen.append(read(await collected(task), task))
+
+    seen: list[object] = []
+    assert not (found := World.hunt(handling(handler), runs=20, may_crash="shop")), found
+    assert "planted" in str(seen[0])

@@ -12,6 +12,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import itertools
+import sys
 import traceback
 from collections.abc import Container
 from typing import Any, NamedTuple
@@ -132,7 +133,9 @@ class Failures:
 def mistakes_in(error: BaseException) -> list[BaseException]:
     """Returns those parts of an exception that no program raises on purpose."""
     parts = (it for raised in (*replaced_exceptions(error), error) for it in leaves(raised))
-    return [it for it in parts if isinstance(it, AssertionError | NameError)]
+    pytest = sys.modules.get("pytest")
+    kinds = (AssertionError, NameError, *([pytest.fail.Exception] if pytest else []))
+    return [it for it in parts if isinstance(it, kinds)]
 
 
 def is_unretrieved(future: asyncio.Future[Any]) -> bool:

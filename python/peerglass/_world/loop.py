@@ -10,7 +10,6 @@ asyncio has no public way to read its queues, so this module uses some of its pr
 from __future__ import annotations
 
 import asyncio
-import inspect
 import itertools
 import selectors
 import sys
@@ -23,6 +22,7 @@ from typing import Any
 
 from peerglass import _native
 from peerglass._world.failures import Failures, is_operational, mistakes_in
+from peerglass._world.gathering import Gatherable
 from peerglass._world.process import Process
 from peerglass._world.resources import Resources
 
@@ -49,7 +49,7 @@ class _Selector(selectors.SelectSelector):
         return super().register(fileobj, events, data)
 
 
-class _Task(asyncio.Task[Any]):
+class _Task(Gatherable, asyncio.Task[Any]):
     """Task groups iterate over sets of tasks, whose order must not depend on memory addresses."""
 
     def __init__(self, number: int, coroutine: Any, **options: Any) -> None:
@@ -65,27 +65,8 @@ class _Task(asyncio.Task[Any]):
             return False
         return super().cancel(msg)
 
-    def exception(self) -> BaseException | None:
-        # `gather` discards all exceptions but the first, which must not hide a mistake.
-        error, caller = self._exception, sys._getframe(1)
-        is_by_asyncio = caller.f_globals.get("__name__") == "asyncio.tasks"
-        if error is not None and is_by_asyncio and mistakes_in(error):
-            first = _earlier_exception(caller.f_locals.get("outer"))
-            if first is not None and not mistakes_in(first):
-                return error
-        return super().exception()
 
-
-def _earlier_exception(gather: Any) -> BaseException | None:
-    """Returns the exception with which a `gather` has ended, or one around it."""
-    if gather is None or gather.done():
-        return gather and gather._exception
-    callbacks = [it for it, _ in gather._callbacks or () if inspect.isfunction(it)]
-    own = [it for it in callbacks if it.__qualname__.startswith("gather.")]
-    return _earlier_exception(inspect.getclosurevars(own[0]).nonlocals["outer"] if own else None)
-
-
-class _Future(asyncio.Future[Any]):
+class _Future(Gatherable):
     def __init__(self, number: int, loop: _Loop) -> None:
         super().__init__(loop=loop)
         self._number, self.process = number, loop.process

@@ -1,0 +1,83 @@
+"""Keeps `asyncio.gather` from hiding a mistake, such as a failed `assert`.
+
+`gather` retrieves the exceptions of all its futures. It raises the first and discards the others,
+or with `return_exceptions` puts them in a list that many programs ignore. In a world, a mistake
+stays unretrieved until the program can have seen it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import sys
+from collections.abc import Callable
+from typing import Any
+
+from peerglass._world.failures import is_unretrieved, mistakes_in
+
+_GatheringFuture: Any = vars(asyncio.tasks)["_GatheringFuture"]
+
+
+class Gatherable(asyncio.Future[Any]):
+    """A future whose mistake `gather` retrieves only in order to raise it, or one like it."""
+
+    def exception(self) -> BaseException | None:
+        error, caller = self._exception, sys._getframe(1)
+        is_by_asyncio = caller.f_globals.get("__name__") == "asyncio.tasks"
+        if error is None or not is_by_asyncio or not mistakes_in(error):
+            return super().exception()
+        gather = caller.f_locals.get("outer")
+        # The loop does not create this future, so it cannot choose the class.
+        if type(gather) is _GatheringFuture:
+            gather.__class__ = _Gathering
+        first = _earlier_exception(gather)
+        is_discarded = first is not None and not mistakes_in(first)
+        if is_discarded or caller.f_locals.get("return_exceptions"):
+            return error
+        return super().exception()
+
+
+class _Gathering(Gatherable, _GatheringFuture):
+    """The future of a `gather` that has met a mistake."""
+
+    def set_result(self, results: Any, /) -> None:
+        results = _Results(results)
+        results.unretrieved = [*filter(is_unretrieved, self._children)]
+        super().set_result(results)
+
+
+def _retrieving(method: Callable[..., Any]) -> Any:
+    def read(results: _Results, *arguments: Any) -> Any:
+        while results.unretrieved:
+            results.unretrieved.pop().exception()
+        return method(results, *arguments)
+
+    return read
+
+
+class _Results(list[Any]):
+    """What `gather` returns. Reading its items retrieves their exceptions, as an `except` does."""
+
+    unretrieved: list[asyncio.Future[Any]]
+
+    __iter__ = _retrieving(list.__iter__)
+    __reversed__ = _retrieving(list.__reversed__)
+    __getitem__ = _retrieving(list.__getitem__)
+    __contains__ = _retrieving(list.__contains__)
+    __eq__ = _retrieving(list.__eq__)
+    __repr__ = _retrieving(list.__repr__)
+    __add__ = _retrieving(list.__add__)
+    __radd__ = _retrieving(lambda *_: NotImplemented)
+    copy = _retrieving(list.copy)
+    count = _retrieving(list.count)
+    index = _retrieving(list.index)
+    pop = _retrieving(list.pop)
+
+
+def _earlier_exception(gather: Any) -> BaseException | None:
+    """Returns the exception with which a `gather` has ended, or one around it."""
+    if gather is None or gather.done():
+        return gather and gather._exception
+    callbacks = [it for it, _ in gather._callbacks or () if inspect.isfunction(it)]
+    own = [it for it in callbacks if it.__qualname__.startswith("gather.")]
+    return _earlier_exception(inspect.getclosurevars(own[0]).nonlocals["outer"] if own else None)
