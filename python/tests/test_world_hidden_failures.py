@@ -402,3 +402,130 @@ def test_a_handler_may_read_an_assertion_that_gather_returns(read: Any) -> None:
     seen: list[object] = []
     assert not (found := World.hunt(handling(handler), runs=20, may_crash="shop")), found
     assert "planted" in str(seen[0])
+
+
+async def cleans_up_slowly(work: Work = write) -> None:
+    try:
+        await work()
+    finally:
+        await asyncio.sleep(60)
+
+
+async def catches_in_the_same_function() -> None:
+    try:
+        try:
+            await write()
+        finally:
+            await asyncio.sleep(60)
+    except (KeyError, AssertionError):
+        pass
+
+
+async def catches(work: Work = cleans_up_slowly, kind: Any = AssertionError) -> None:
+    try:
+        await work()
+    except kind:
+        return
+
+
+async def suppresses() -> None:
+    with contextlib.suppress(AssertionError):
+        await cleans_up_slowly()
+
+
+async def expects() -> None:
+    with pytest.raises(AssertionError, match="planted"):
+        await cleans_up_slowly()
+
+
+async def with_a_slow_sibling() -> None:
+    async with asyncio.TaskGroup() as group:
+        group.create_task(cleans_up_slowly(asyncio.Event().wait))
+        group.create_task(write())
+
+
+async def catches_from_a_group(work: Work) -> None:
+    try:
+        await work()
+    except* AssertionError:
+        pass
+
+
+@contextlib.asynccontextmanager
+async def forgiving() -> AsyncIterator[None]:
+    try:
+        try:
+            yield
+        finally:
+            await asyncio.sleep(60)
+    except AssertionError:
+        pass
+
+
+async def catches_in_a_context_manager() -> None:
+    async with forgiving():
+        await write()
+
+
+@pytest.mark.parametrize("is_crashed", [False, True])
+@pytest.mark.parametrize(
+    "work",
+    [
+        catches_in_the_same_function,
+        catches,
+        suppresses,
+        expects,
+        catches_in_a_context_manager,
+        lambda: catches(kind=Exception),
+        lambda: catches(lambda: asyncio.create_task(cleans_up_slowly())),
+        lambda: catches(lambda: asyncio.wait_for(cleans_up_slowly(), 99)),
+        lambda: catches(lambda: asyncio.gather(cleans_up_slowly())),
+        lambda: catches(with_a_slow_sibling, ExceptionGroup),
+        lambda: catches_from_a_group(with_a_slow_sibling),
+        lambda: catches_from_a_group(lambda: in_group(cleans_up_slowly)),
+        lambda: assert_eventually(cleans_up_slowly, timeout=99),
+    ],
+)
+def test_an_assertion_may_be_caught_after_a_clean_up(work: Work, is_crashed: bool) -> None:
+    with World() as world:
+        running(work)(world)
+        if is_crashed:
+            world.crash("bob")
+
+
+async def logs_and_raises() -> None:
+    try:
+        await cleans_up_slowly()
+    except Exception as why:
+        print(why)
+        raise
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        logs_and_raises,
+        lambda: cleans_up_slowly(gives_up),
+        lambda: catches(kind=KeyError),
+        lambda: catches(with_a_slow_sibling),
+        lambda: catches(lambda: in_group(cleans_up_slowly)),
+        lambda: catches(lambda: collected(cleans_up_slowly())),
+        lambda: catches(lambda: asyncio.wait([asyncio.create_task(cleans_up_slowly())])),
+    ],
+)
+def test_an_except_that_will_not_stop_an_assertion_is_no_excuse(work: Work) -> None:
+    for test in (running(work), handling(lambda _: work())):
+        found = World.hunt(test, **NO_FAULTS)
+        assert "planted" in str(found.broken) and "still waiting for a clean-up" in str(found)
+
+
+def test_an_injected_crash_may_interrupt_the_clean_up_before_any_except() -> None:
+    async def work() -> None:
+        with contextlib.ExitStack() as stack:
+            stack.enter_context(contextlib.suppress(AssertionError))
+            try:
+                assert not "planted"
+            finally:
+                await asyncio.sleep(0.01)
+
+    assert not (found := World.hunt(running(work), runs=12, kinds="crash", max_outage=1)), found

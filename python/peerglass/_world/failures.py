@@ -14,7 +14,7 @@ import gc
 import itertools
 import sys
 import traceback
-from collections.abc import Container
+from collections.abc import Container, Mapping
 from typing import Any, NamedTuple
 
 from peerglass._native import PeerglassError
@@ -84,10 +84,12 @@ class Failures:
         """Notes that some future will not tell when it gets an exception."""
         self._is_search_needed = True
 
-    def fail_if_unwinding(self, task: asyncio.Task[Any], process: Process) -> None:
+    def fail_if_unwinding(self, tasks: Mapping[asyncio.Task[Any], Process]) -> None:
         """Fails the test with a mistake that the unfinished clean-up of a task holds back."""
-        for error in pending_exceptions(task):
-            for mistake in mistakes_in(error):
+        for task, process in tasks.items():
+            # As in `_is_cut_short`, the runs without that crash show what follows the clean-up.
+            errors = () if process.is_killed_by_hunt else pending_exceptions(task, tasks)
+            for mistake in (it for error in errors for it in mistakes_in(error)):
                 self._fail(mistake, f"still waiting for a clean-up in {process}", self._loop.time())
 
     def lose(

@@ -8,12 +8,12 @@ stays unretrieved until the program can have seen it.
 from __future__ import annotations
 
 import asyncio
-import inspect
 import sys
 from collections.abc import Callable
 from typing import Any
 
 from peerglass._world.failures import is_unretrieved, mistakes_in
+from peerglass._world.unwinding import gather_of
 
 _GatheringFuture: Any = vars(asyncio.tasks)["_GatheringFuture"]
 
@@ -78,6 +78,4 @@ def _earlier_exception(gather: Any) -> BaseException | None:
     """Returns the exception with which a `gather` has ended, or one around it."""
     if gather is None or gather.done():
         return gather and gather._exception
-    callbacks = [it for it, _ in gather._callbacks or () if inspect.isfunction(it)]
-    own = [it for it in callbacks if it.__qualname__.startswith("gather.")]
-    return _earlier_exception(inspect.getclosurevars(own[0]).nonlocals["outer"] if own else None)
+    return _earlier_exception(gather_of(gather).get("outer"))

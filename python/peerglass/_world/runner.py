@@ -95,8 +95,7 @@ class Runner:
             self.loop.call_exception_handler({**why, "future": future})
         failures.fail_if_lost()
         killed = [(task, process) for process in self._killed for task in process.killed_tasks]
-        for task, process in (*killed, *self.loop.tasks()):
-            failures.fail_if_unwinding(task, process)
+        failures.fail_if_unwinding(dict([*killed, *self.loop.tasks()]))
         if not failures.first.done():
             return
         self._has_failed, hidden = True, failures.first.result()

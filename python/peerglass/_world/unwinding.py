@@ -2,31 +2,85 @@
 
 from __future__ import annotations
 
-import ast
 import asyncio
-import functools
 import gc
 import inspect
-import linecache
 import traceback
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping
 from types import FrameType
 from typing import Any
 
+from peerglass._world.catching import may_have_caught, will_catch
+from peerglass._world.frames import is_users
 
-def pending_exceptions(task: asyncio.Task[Any]) -> Iterator[BaseException]:
-    """Yields those that wait for a `finally`, an `__aexit__` or the other tasks of a group."""
-    for coroutine, frame, awaited in _awaiting(task.get_coro()):
-        if frame.f_code is asyncio.TaskGroup.__aexit__.__code__:
-            yield from frame.f_locals["self"]._errors
+Task = asyncio.Task[Any]
+
+
+def pending_exceptions(task: Task, tasks: Collection[Task]) -> Iterator[BaseException]:
+    """Yields those that wait for a `finally`, an `__aexit__` or the other tasks of a group.
+
+    It omits those that the task is going to catch, or one of the `tasks` that awaits it.
+    """
+    frames: list[FrameType] = []
+    pending: list[BaseException] = []
+    # An exception and the frames that it has yet to pass. A context manager's generator adds some.
+    ahead: dict[int, list[FrameType]] = {}
+    for coroutine, frame, awaited in awaiting(task.get_coro()):
+        frames.append(frame)
+        if (group := _exiting_group(frame)) and group._errors:
+            pending.append(errors := BaseExceptionGroup("", group._errors))
+            ahead[id(errors)] = frames.copy()
         # Only the garbage collector is told a coroutine's current exception, as its last referent.
         current = gc.get_referents(coroutine)[-1]
-        is_unwinding = awaited and isinstance(current, Exception)
-        if is_unwinding and not _may_have_caught(frame, frame.f_lineno):
-            yield current
+        if awaited and isinstance(current, BaseException):
+            ahead[id(current)] = frames.copy()
+            is_cancelled = isinstance(current, asyncio.CancelledError)
+            if not is_cancelled and not may_have_caught(frame, frame.f_lineno):
+                pending.append(current)
+    yield from (it for it in pending if not _will_be_caught(it, ahead[id(it)], task, tasks))
 
 
-def _awaiting(awaitable: Any) -> Iterator[tuple[object, FrameType, object]]:
+def _will_be_caught(
+    error: BaseException, frames: list[FrameType], task: Task, tasks: Collection[Task]
+) -> bool:
+    # The `except` around a handler or an application passes a mistake on to the world.
+    own = (it for it in frames if is_users(it) or it.f_code.co_name == "assert_eventually")
+    if any(will_catch(it, error) for it in own):
+        return True
+    others = [it for it in tasks if it is not task]
+    for parent in others:
+        frames = [frame for _, frame, _ in awaiting(parent.get_coro())]
+        raised = _as_raised_in(parent, frames[-1], task, error) if frames else None
+        if raised is not None and _will_be_caught(raised, frames, parent, others):
+            return True
+    return False
+
+
+def _as_raised_in(
+    parent: Any, innermost: FrameType, task: Task, error: BaseException
+) -> BaseException | None:
+    """Returns what `parent` gets when `task` ends with `error`, if it waits for that."""
+    if group := _exiting_group(innermost):
+        return BaseExceptionGroup("", [error]) if task in group._tasks else None
+    is_timed = innermost.f_code is asyncio.wait_for.__code__
+    awaited = innermost.f_locals["fut"] if is_timed else parent._fut_waiter
+    is_gathered = task in getattr(awaited, "_children", ())
+    is_raised = is_gathered and not gather_of(task).get("return_exceptions")
+    return error if awaited is task or is_raised else None
+
+
+def gather_of(future: Any) -> Mapping[str, Any]:
+    """Returns the variables of the `gather` that waits for a pending future, if one does."""
+    callbacks = [it for it, _ in future._callbacks or () if inspect.isfunction(it)]
+    own = [it for it in callbacks if it.__qualname__.startswith("gather.")]
+    return inspect.getclosurevars(own[0]).nonlocals if own else {}
+
+
+def _exiting_group(frame: FrameType) -> Any:
+    return frame.f_locals["self"] if frame.f_code is asyncio.TaskGroup.__aexit__.__code__ else None
+
+
+def awaiting(awaitable: Any) -> Iterator[tuple[object, FrameType, object]]:
     """Yields a chain of coroutines and asynchronous generators, each with what it awaits."""
     while awaitable:
         if inspect.iscoroutine(awaitable) and awaitable.cr_frame:
@@ -45,23 +99,5 @@ def replaced_exceptions(error: BaseException) -> Iterator[BaseException]:
     is_handled = error.__suppress_context__ and not isinstance(earlier, asyncio.CancelledError)
     if earlier and earlier.__traceback__ and not is_handled:
         frame = earlier.__traceback__.tb_frame
-        if frame in lines and not _may_have_caught(frame, lines[frame]):
+        if frame in lines and not may_have_caught(frame, lines[frame]):
             yield from (earlier, *replaced_exceptions(earlier))
-
-
-def _may_have_caught(frame: FrameType, line: int) -> bool:
-    """Returns whether a line is in an `except` clause, or has no source that would tell."""
-    source = "".join(linecache.getlines(frame.f_code.co_filename, frame.f_globals))
-    clauses = _except_clauses(source)
-    return clauses is None or any(line in it for it in clauses)
-
-
-# A hunt asks for every exception of a handler, in every run.
-@functools.lru_cache(maxsize=32)
-def _except_clauses(source: str) -> list[range] | None:
-    try:
-        module = ast.parse(source)
-    except SyntaxError:
-        return None
-    clauses = (it for it in ast.walk(module) if isinstance(it, ast.ExceptHandler))
-    return [range(it.lineno, (it.end_lineno or 0) + 1) for it in clauses] if module.body else None
