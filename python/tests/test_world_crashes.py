@@ -13,6 +13,7 @@ import struct
 import sys
 import weakref
 from collections.abc import AsyncIterator, Callable, Iterator
+from os import dup
 from pathlib import Path
 from typing import Any
 
@@ -307,6 +308,59 @@ def test_a_crash_releases_the_locks_of_its_peer_only(tmp_path: Path) -> None:
         lock("before the next await")
         with pytest.raises(BlockingIOError):
             lock("alice")
+
+
+@pytest.mark.parametrize("is_copy_closed", [False, True])
+@pytest.mark.parametrize("is_locked_first", [False, True])
+@pytest.mark.parametrize(
+    ("copy", "isolated"),
+    [
+        (lambda it: os.dup(it), False),
+        (lambda it: dup(it), True),
+        (lambda it: os.dup2(it, fd2=os.open(os.devnull, os.O_RDONLY)), True),
+    ],
+)
+def test_a_crash_releases_a_lock_that_a_duplicate_holds(
+    copy: Any, isolated: bool, is_locked_first: bool, is_copy_closed: bool, tmp_path: Path
+) -> None:
+    fcntl = pytest.importorskip("fcntl")
+
+    def lock(descriptor: int) -> bool:
+        with contextlib.suppress(BlockingIOError):
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return True
+        return False
+
+    async def application(_: net.Net) -> None:
+        kept = closed = os.open(tmp_path / "lock", os.O_CREAT | os.O_RDWR)
+        if is_locked_first:
+            lock(closed)
+        kept, closed = (kept, copy(kept)) if is_copy_closed else (copy(closed), closed)
+        leads.append(lock(closed))
+        os.close(closed)
+        stack.callback(os.close, kept)
+
+    leads: list[bool] = []
+    with contextlib.ExitStack() as stack, World(isolated=isolated) as world:
+        # Alice's crash must not release bob's lock.
+        for name in ("bob", "alice", "alice", "bob"):
+            world.start(name, application)
+            world.run_for(1)
+    assert leads == [True, False, False, True]
+
+
+def test_a_crash_keeps_the_tests_lock_although_the_peer_has_a_duplicate(tmp_path: Path) -> None:
+    fcntl = pytest.importorskip("fcntl")
+
+    async def application(_: net.Net) -> None:
+        stack.callback(os.close, os.dup(file.fileno()))
+
+    with contextlib.ExitStack() as stack:
+        file, other = (stack.enter_context(open(tmp_path / "lock", "w")) for _ in range(2))
+        fcntl.flock(file, fcntl.LOCK_EX)
+        start_thrice(application)
+        with pytest.raises(BlockingIOError):
+            fcntl.flock(other, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has such locks")

@@ -34,7 +34,7 @@ from peerglass._global_rngs import WorldRngs
 from peerglass._world.frames import is_system, is_users
 from peerglass._world.loop import _Loop
 from peerglass._world.patches import Aliases, Patch, patched
-from peerglass._world.resources import OPEN_PATCHES
+from peerglass._world.resources import DUPLICATORS, FILE_PATCHES
 
 _TICK = 2**-20
 """The resolution of the clocks in seconds, which a float keeps at any date. Each reading takes one
@@ -111,7 +111,7 @@ class Inputs:
             yield
             return
         if not self._is_isolated:
-            with outside(), patched(OPEN_PATCHES):
+            with outside(), patched(FILE_PATCHES):
                 yield
             return
         if self._rngs is None:
@@ -307,8 +307,8 @@ def _report(what: str) -> None:
         inputs.report_escape(what)
 
 
-_FIXED = [*_fixed_patches(), *OPEN_PATCHES]
-_ALIASES = Aliases(_REPLACEMENTS)
+_FIXED = [*_fixed_patches(), *FILE_PATCHES]
+_ALIASES = Aliases(_REPLACEMENTS | DUPLICATORS)
 if sys.platform != "win32":
     os.register_at_fork(
         before=lambda: _report("subprocess"),

@@ -1,7 +1,7 @@
 """What the operating system takes from a killed process: locks, transactions, buffers and sockets.
 
-Audit events (PEP 578) tell who acquires them, through whichever library or alias. Only `open` is
-replaced, because its event does not have the file.
+Audit events (PEP 578) tell who acquires them, through whichever library or alias. Only `open`, `os.dup`
+and `os.dup2` are replaced, because no event has their result.
 
 Files and databases stay open where that affects no other process. A global variable survives a
 simulated crash, and a log or a connection pool in it has to work after the restart. For the same
@@ -19,6 +19,7 @@ import os
 import socket
 import struct
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from typing import IO, TYPE_CHECKING, Any
 from weakref import WeakSet, WeakValueDictionary
@@ -28,10 +29,13 @@ from peerglass._world.patches import Patch
 if TYPE_CHECKING:
     import sqlite3
 
+_File = tuple[int, int]
+"""A device and an inode."""
+
 _LOCK_COMMANDS = ("F_SETLK", "F_SETLKW", "F_OFD_SETLK", "F_OFD_SETLKW")
 
 _lockers: WeakValueDictionary[int, Resources] = WeakValueDictionary()
-"""The peer that has last locked each file descriptor."""
+"""The peer that has last locked or duplicated each file descriptor."""
 
 _connectors: WeakValueDictionary[int, Resources] = WeakValueDictionary()
 """The peer of each SQLite connection, by `id`, because a connection has no weak references."""
@@ -43,22 +47,24 @@ class Resources:
     def __init__(self) -> None:
         self.files: WeakSet[IO[Any]] = WeakSet()
         self.sockets: WeakSet[socket.socket] = WeakSet()
-        self.locks: dict[int, os.stat_result] = {}
-        """The file of each descriptor, which may since have been closed and reused."""
+        self.descriptors: dict[int, _File] = {}
+        """The file of each one that may hold a lock. It may since have been closed and reused."""
+        self.locked_files: set[_File] = set()
         self.connection_types: set[type] = set()
         _start_auditing()
 
     def release(self) -> None:
         """Releases them as `kill -9` does."""
+        for descriptor, locked in list(self.descriptors.items()):
+            if locked in self.locked_files and _lockers.get(descriptor) is self:
+                _unlock(descriptor, locked)
+        # This comes later, because it duplicates descriptors in the name of whoever is running.
         for file in self.files:
             _discard_buffer(file)
         for connection in self.sockets:
             # Its own `close` would wait for the files of `makefile`.
             if (descriptor := connection.detach()) >= 0:
                 socket.close(descriptor)
-        for descriptor, status in list(self.locks.items()):
-            if _lockers.get(descriptor) is self:
-                _unlock(descriptor, status)
         if kinds := self.connection_types:
             databases = (it for it in gc.get_referrers(*kinds) if type(it) in kinds)
             _roll_back([it for it in databases if _connectors.get(id(it)) is self])
@@ -77,12 +83,17 @@ def _discard_buffer(file: IO[Any]) -> None:
                 os.dup2(kept.fileno(), descriptor, is_inheritable)
 
 
-def _unlock(descriptor: int, status: os.stat_result) -> None:
+def _file_of(descriptor: int) -> _File:
+    status = os.fstat(descriptor)
+    return status.st_dev, status.st_ino
+
+
+def _unlock(descriptor: int, file: _File) -> None:
     assert sys.platform != "win32"
     import fcntl
 
     with suppress(OSError):  # It is closed.
-        if os.path.samestat(os.fstat(descriptor), status):
+        if _file_of(descriptor) == file:
             fcntl.flock(descriptor, fcntl.LOCK_UN)
             fcntl.lockf(descriptor, fcntl.LOCK_UN)
             if sys.platform == "linux":  # The zeros of this `struct flock` mean the whole file.
@@ -150,9 +161,15 @@ def _note_database(owner: Resources | None, database: object) -> None:  # pragma
 
 
 def _note_lock(owner: Resources | None, descriptor: int, *_: object) -> None:  # pragma: no cover
+    _note_descriptor(owner, descriptor)
+    if owner:
+        owner.locked_files.add(owner.descriptors[descriptor])
+
+
+def _note_descriptor(owner: Resources | None, descriptor: int) -> None:
     _lockers.pop(descriptor, None)
     if owner:
-        owner.locks[descriptor] = os.fstat(descriptor)
+        owner.descriptors[descriptor] = _file_of(descriptor)
         _lockers[descriptor] = owner
 
 
@@ -190,5 +207,21 @@ def _noting_open(*arguments: Any, **keywords: Any) -> IO[Any]:
     return file
 
 
+def _noting_duplicates(duplicate: Callable[..., int]) -> Callable[..., int]:
+    @functools.wraps(duplicate)
+    def noting(fd: int, *arguments: Any, **keywords: Any) -> int:
+        new = duplicate(fd, *arguments, **keywords)
+        # Both share their locks, also later ones, and either may be closed first.
+        for descriptor in (fd, new):
+            _note_descriptor(_current(), descriptor)
+        return new
+
+    return noting
+
+
 # Like a built-in function, a static method is not bound when it is put in a class.
-OPEN_PATCHES = [Patch(vars(it), "open", _open, staticmethod(_noting_open)) for it in (builtins, io)]
+DUPLICATORS = {it: staticmethod(_noting_duplicates(it)) for it in (os.dup, os.dup2)}
+FILE_PATCHES = [
+    *(Patch(vars(it), "open", _open, staticmethod(_noting_open)) for it in (builtins, io)),
+    *(Patch(vars(os), real.__name__, real, noting) for real, noting in DUPLICATORS.items()),
+]
