@@ -8,13 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import os
 from collections import Counter
 from dataclasses import dataclass
 from types import FrameType
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from peerglass._world.frames import is_users
+from peerglass._world.frames import is_users, place
 from peerglass._world.loop import Step
 
 if TYPE_CHECKING:
@@ -176,7 +175,6 @@ def _in_words(point: Point, step: Step) -> str:
     if not isinstance(step, asyncio.Task):
         return f"{runs} {point.function}"
     if frame := _waiting_in(step):
-        place = f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}"
         verb = "has just reached" if point.is_after else "is about to continue from"
-        return f"{who} {verb} {place}"
+        return f"{who} {verb} {place(frame, frame.f_lineno)}"
     return runs

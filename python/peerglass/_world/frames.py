@@ -16,6 +16,7 @@ _TOOLS = {
 }
 """Like the standard library, these are not under test, and keep the system's clocks and seeds."""
 _LOOKUPS = ("__getitem__", "__delitem__", "__missing__", "__getattr__")
+_DELIBERATE = "__peerglass_deliberate__"
 
 
 class Signature(NamedTuple):
@@ -45,8 +46,17 @@ def is_users_module(module: object) -> bool:
     return not is_system(module) and str(module).partition(".")[0] != "peerglass"
 
 
+def is_assertion(frame: FrameType) -> bool:
+    """Returns whether a frame is that of `assert_eventually`."""
+    return frame.f_code.co_qualname == "assert_eventually"
+
+
 def _package(frame: FrameType) -> str:
     return str(frame.f_globals.get("__name__")).partition(".")[0]
+
+
+def place(frame: FrameType, line: int) -> str:
+    return f"{os.path.basename(frame.f_code.co_filename)}:{line}"
 
 
 def leaves(error: BaseException) -> list[BaseException]:
@@ -60,18 +70,28 @@ def signature(error: BaseException) -> Signature:
     """Returns the signature of an exception, or of the first one in a group."""
     error = leaves(error)[0]
     lines = [
-        f"{os.path.basename(frame.f_code.co_filename)}:{line}, in {frame.f_code.co_name}"
+        f"{place(frame, line)}, in {frame.f_code.co_name}"
         for frame, line in traceback.walk_tb(error.__traceback__)
         if is_users(frame)
     ]
     return Signature(type(error), lines[-1] if lines else "")
 
 
+def note_if_deliberate(error: BaseException, setter: FrameType) -> None:
+    """Marks an exception that the user's code puts in a future, unless it only passes that on."""
+    # The loop is the caller after `call_later(1, future.set_exception, error)`.
+    is_scheduled = setter.f_globals.get("__name__") == "asyncio.events"
+    if error.__traceback__ is None and (is_users(setter) or is_scheduled):
+        vars(error)[_DELIBERATE] = True
+
+
 def is_deliberate(error: BaseException) -> bool:
-    """Returns whether a handler's exception began at a `raise` statement in the user's code.
+    """Returns whether a handler's exception began at a `raise` or `set_exception` of the user's.
 
     In another package than the handler's, a failed `carts[key]` is as accidental as with a `dict`.
     """
+    if _DELIBERATE in vars(error):
+        return True
     last = error.__traceback__
     while last and last.tb_next:
         last = last.tb_next

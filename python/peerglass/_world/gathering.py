@@ -26,7 +26,7 @@ class Gatherable(asyncio.Future[Any]):
         is_by_asyncio = caller.f_globals.get("__name__") == "asyncio.tasks"
         if error is None or not is_by_asyncio or not mistakes_in(error):
             return super().exception()
-        gather = caller.f_locals.get("outer")
+        gather: Any = caller.f_locals.get("outer")
         # The loop does not create this future, so it cannot choose the class.
         if type(gather) is _GatheringFuture:
             gather.__class__ = _Gathering

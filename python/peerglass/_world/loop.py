@@ -18,10 +18,11 @@ from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
 from contextvars import Context, ContextVar, copy_context
 from random import Random
-from typing import Any
+from typing import Any, cast
 
 from peerglass import _native
 from peerglass._world.failures import Failures, is_operational, mistakes_in
+from peerglass._world.frames import note_if_deliberate
 from peerglass._world.gathering import Gatherable
 from peerglass._world.process import Process
 from peerglass._world.resources import Resources
@@ -76,6 +77,7 @@ class _Future(Gatherable):
 
     def set_exception(self, exception: Any, /) -> None:
         super().set_exception(exception)
+        note_if_deliberate(cast(BaseException, self._exception), sys._getframe(1))
         loop: Any = self.get_loop()
         loop.failures.note(self, self.process, loop.turn)
 
@@ -232,6 +234,9 @@ class _Loop(asyncio.SelectorEventLoop):
         # This also finds the tasks that `asyncio.Task(...)` creates.
         if task := _task_of(callback):
             self._adopt(task, self._owner(handle))
+        # The `set_exception` of a plain `asyncio.Future()` shows only when it wakes its waiters.
+        if args and type(args[0]) is asyncio.Future and args[0]._exception is not None:
+            note_if_deliberate(args[0]._exception, sys._getframe(1))
         return handle
 
     def call_soon_threadsafe(

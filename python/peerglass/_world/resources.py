@@ -1,7 +1,7 @@
 """What the operating system takes from a killed process: locks, transactions, buffers and sockets.
 
-Audit events (PEP 578) tell who acquires them, through whichever library or alias. Only `open`, `os.dup`
-and `os.dup2` are replaced, because no event has their result.
+Audit events (PEP 578) tell who acquires them, through whichever library or alias. Only `open`,
+`os.dup` and `os.dup2` are replaced, because no event has their result.
 
 Files and databases stay open where that affects no other process. A global variable survives a
 simulated crash, and a log or a connection pool in it has to work after the restart. For the same

@@ -11,7 +11,7 @@ from types import FrameType
 from typing import Any
 
 from peerglass._world.catching import may_have_caught, will_catch
-from peerglass._world.frames import is_users
+from peerglass._world.frames import is_assertion, is_users
 
 Task = asyncio.Task[Any]
 
@@ -44,7 +44,7 @@ def _will_be_caught(
     error: BaseException, frames: list[FrameType], task: Task, tasks: Collection[Task]
 ) -> bool:
     # The `except` around a handler or an application passes a mistake on to the world.
-    own = (it for it in frames if is_users(it) or it.f_code.co_name == "assert_eventually")
+    own = (it for it in frames if is_users(it) or is_assertion(it))
     if any(will_catch(it, error) for it in own):
         return True
     others = [it for it in tasks if it is not task]
