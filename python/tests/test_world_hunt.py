@@ -5,9 +5,11 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
+import gc
 import json
 import pickle
 import random
+import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -231,6 +233,52 @@ def test_a_handler_may_refuse_on_purpose_after_a_fault(
     assert "KeyError" in caplog.text
 
 
+def passes_on_an_accident(future: asyncio.Future[None]) -> None:
+    try:
+        looks_up(future)
+    except KeyError as why:
+        future.set_exception(why)
+
+
+def sets_a_refusal(future: asyncio.Future[None]) -> None:
+    future.set_exception(KeyError("cart"))
+
+
+def schedules_a_refusal(future: asyncio.Future[None]) -> None:
+    future.get_loop().call_soon(future.set_exception, KeyError)
+
+
+@pytest.mark.parametrize(
+    ("settle", "is_plain", "is_awaited"),
+    [
+        (sets_a_refusal, False, False),
+        (sets_a_refusal, False, True),
+        (sets_a_refusal, True, True),
+        (schedules_a_refusal, True, True),
+        (passes_on_an_accident, False, True),
+    ],
+)
+def test_a_handler_may_refuse_through_a_future(
+    settle: Any, is_plain: bool, is_awaited: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    def new_handler() -> Callable[[Any], object]:
+        seen: set[str] = set()
+
+        async def handle(item: Any) -> None:
+            await asyncio.sleep(0.01)
+            seen.add(item.text)
+            if "open" not in seen:
+                loop = asyncio.get_running_loop()
+                future = asyncio.Future[None]() if is_plain else loop.create_future()
+                loop.call_later(0.01, settle, future) if is_awaited else settle(future)
+                await asyncio.wait_for(future, 1)
+
+        return handle
+
+    found = World.hunt(lambda world: deliver(world, "request", new_handler), runs=15, **CRASHES)
+    assert bool(found) == (settle is passes_on_an_accident) and "KeyError" in caplog.text
+
+
 @pytest.mark.parametrize("folder", long_after(1, ["site-packages", "src"]))
 @pytest.mark.parametrize(("name", "is_found"), [("require_cart", False), ("__getitem__", True)])
 def test_a_refusal_does_not_depend_on_a_path(name: str, is_found: bool, folder: str) -> None:
@@ -446,6 +494,60 @@ def test_an_assertion_that_is_not_awaited_fails() -> None:
 def test_a_condition_that_is_always_true_warns(condition: Callable[[], object]) -> None:
     with World() as world, pytest.warns(UserWarning, match="the condition returned"):
         world.run(assert_eventually(condition))
+
+
+@pytest.mark.filterwarnings("ignore:.*never awaited")
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_condition_that_does_not_await_its_coroutines_fails(is_async: bool) -> None:
+    async def is_ready(_: str) -> bool:
+        return False
+
+    def are_ready() -> bool:
+        return all(is_ready(it) for it in ("alice", "bob"))
+
+    async def are_ready_later() -> bool:
+        await asyncio.sleep(1)
+        return are_ready()
+
+    def test(world: World) -> None:
+        world.run(assert_eventually(are_ready_later if is_async else are_ready))
+
+    with pytest.raises(AssertionError, match=r"never awaited `.*is_ready`"), World() as world:
+        test(world)
+    assert "never awaited" in str(World.hunt(test, runs=1, max_faults=0).broken)
+
+
+@pytest.mark.filterwarnings("ignore:.*never awaited")
+def test_a_condition_is_not_blamed_for_another_coroutine() -> None:
+    async def condition() -> bool:
+        gc.collect()
+        return await asyncio.sleep(2, True)
+
+    async def application(_: net.Net) -> None:
+        await asyncio.sleep(1)
+        _ = asyncio.sleep(1)
+
+    with World() as world:
+        world.start("bob", application)
+        garbage: list[object] = [asyncio.sleep(1)]
+        garbage.append(garbage)
+        del garbage
+        world.run(assert_eventually(condition))
+
+
+@pytest.mark.parametrize("is_in_handler", [False, True])
+@pytest.mark.parametrize("end", [sys.exit, pytest.fail])
+def test_an_exit_or_a_failure_of_pytest_is_shrunk_and_saved(
+    end: Any, is_in_handler: bool, tmp_path: Path
+) -> None:
+    def test(world: World) -> None:
+        world.run(shop("request", lambda _: is_in_handler and end("planted"))(world))
+        if not is_in_handler and world._crashes["bob"] > 1:
+            end("planted")
+
+    found = World.hunt(test, runs=30, **CRASHES)
+    assert "planted" in str(found.broken) and len(found.path) == 1 and not found.gaps
+    assert World.recheck(test, found.save(tmp_path / "bug.json"), runs=1).broken == found.broken
 
 
 def test_a_peer_also_crashes_while_it_is_idle(tmp_path: Path) -> None:

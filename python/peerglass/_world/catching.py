@@ -13,7 +13,8 @@ from typing import Any
 
 from peerglass._world.frames import leaves
 
-_Block = ast.Try | ast.TryStar | ast.With
+_Block = ast.Try | ast.TryStar | ast.With | ast.While
+_EXITS = ast.Await | ast.AsyncFor | ast.AsyncWith | ast.Break | ast.Raise | ast.Return
 
 
 def may_have_caught(frame: FrameType, line: int) -> bool:
@@ -26,12 +27,30 @@ def may_have_caught(frame: FrameType, line: int) -> bool:
 
 def will_catch(frame: FrameType, error: BaseException) -> bool:
     """Returns whether an `except`, `suppress` or `pytest.raises` is around the current line."""
+    return any(_stops(it, frame, error) for it in _around(frame))
+
+
+def will_retry(frame: FrameType, error: BaseException) -> bool:
+    """Returns whether a `while` loop catches an exception, and has no other way to end on it."""
+    blocks = _around(frame)
+    tried = (it for block in blocks if _stops(block, frame, error) for it in block.body)
+    guarded = {node for statement in tried for node in ast.walk(statement)}
+    loops = ({*ast.walk(it)} for it in blocks if isinstance(it, ast.While))
+    return any(
+        guarded and guarded < nodes and not any(isinstance(it, _EXITS) for it in nodes - guarded)
+        for nodes in loops
+    )
+
+
+def _around(frame: FrameType) -> list[_Block]:
     # A block around the function's definition is not around its call.
     own = (it for it in _blocks(frame) or () if it.lineno >= frame.f_code.co_firstlineno)
-    return any(_stops(it, frame, error) for it in own if _has_line(it.body, frame.f_lineno))
+    return [it for it in own if _has_line(it.body, frame.f_lineno)]
 
 
 def _stops(block: _Block, frame: FrameType, error: BaseException) -> bool:
+    if isinstance(block, ast.While):
+        return False
     if isinstance(block, ast.With):
         catchers = [contextlib.suppress, getattr(sys.modules.get("pytest"), "raises", ...)]
         calls = (it.context_expr for it in block.items if isinstance(it.context_expr, ast.Call))

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
+import gc
 import inspect
+import sys
+import traceback
 import warnings
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from typing import TYPE_CHECKING, Any
 
+from peerglass._world.frames import is_assertion
+from peerglass._world.loop import _Loop
 from peerglass._world.patches import Patch, patched
 
 if TYPE_CHECKING:
@@ -15,6 +21,10 @@ if TYPE_CHECKING:
 
 UNFINISHED = "the test ended during an `assert_eventually`: await its task, or cancel it"
 NOT_AWAITED = "assert_eventually checked nothing: await it, or pass it to `world.run`"
+_CONDITION_NOT_AWAITED = (
+    "the condition of `assert_eventually` never awaited `{}`, and a coroutine is always true: "
+    "make the condition an `async def` that awaits each call"
+)
 _HOOK = "_warn_unawaited_coroutine"
 """The function of `warnings` to which Python passes a coroutine that it frees before its start."""
 
@@ -37,7 +47,7 @@ def is_asserting(world: World, *, in_helpers: bool) -> bool:
     for task, process in loop.tasks():
         coroutine: Any = process is loop.test and not task.cancelling() and task.get_coro()
         while getattr(coroutine, "cr_frame", None):
-            if coroutine.__qualname__ == "assert_eventually":
+            if is_assertion(coroutine.cr_frame):
                 return True
             coroutine = in_helpers and coroutine.cr_await
     return False
@@ -46,13 +56,33 @@ def is_asserting(world: World, *, in_helpers: bool) -> bool:
 @contextmanager
 def awaiting_assertions() -> Iterator[None]:
     """Fails if the block drops an `assert_eventually` without awaiting it."""
-    warn, dropped = getattr(warnings, _HOOK), set[str]()
-
-    def note(coroutine: Any) -> None:
-        dropped.add(coroutine.__qualname__)
-        warn(coroutine)
-
-    with patched([Patch(warnings, _HOOK, warn, note)]):
+    dropped = set[str]()
+    with _noting_unawaited(lambda coroutine: dropped.add(coroutine.__qualname__)):
         yield
     if "assert_eventually" in dropped:
         raise AssertionError(NOT_AWAITED)
+
+
+def awaiting_conditions() -> AbstractContextManager[None]:
+    """Fails the running world if the condition of an `assert_eventually` drops a coroutine."""
+    return _noting_unawaited(_fail_if_in_condition)
+
+
+def _fail_if_in_condition(coroutine: Any) -> None:
+    loop = asyncio._get_running_loop()
+    # The garbage collector, which sets this flag in advance, may free that of any other code.
+    if not isinstance(loop, _Loop) or gc.is_finalized(coroutine):
+        return
+    if any(is_assertion(frame) for frame, _ in traceback.walk_stack(sys._getframe())):
+        error = AssertionError(_CONDITION_NOT_AWAITED.format(coroutine.__qualname__))
+        loop.failures.fail(error, loop.process)
+
+
+def _noting_unawaited(note: Callable[[Any], object]) -> AbstractContextManager[None]:
+    warn = getattr(warnings, _HOOK)
+
+    def note_and_warn(coroutine: Any) -> None:
+        note(coroutine)
+        warn(coroutine)
+
+    return patched([Patch(warnings, _HOOK, warn, note_and_warn)])

@@ -8,12 +8,16 @@ their memory and open files, the oldest are unwound long after their world was c
 from __future__ import annotations
 
 import asyncio
+import ctypes
 import functools
 import weakref
 from collections.abc import AsyncGenerator, Iterable
 from typing import Any
 
+from peerglass._world.catching import will_retry
+from peerglass._world.frames import is_users
 from peerglass._world.resources import Resources
+from peerglass._world.unwinding import awaiting
 
 KEPT = 100
 """The number of killed processes of earlier worlds whose coroutines are kept."""
@@ -51,13 +55,15 @@ def retire(processes: Iterable[Process]) -> None:
         process.is_world_closed = True
 
 
+def keep_for_ever(value: object) -> None:
+    """Keeps an object from being freed, which a global variable is at exit."""
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(value))
+
+
 @functools.cache
 def _killed() -> list[Process]:
-    """Returns a list that is never freed, whereas a global variable is at exit."""
-    import ctypes
-
     processes: list[Process] = []
-    ctypes.pythonapi.Py_IncRef(ctypes.py_object(processes))
+    keep_for_ever(processes)
     return processes
 
 
@@ -66,6 +72,10 @@ class _Freed(BaseException):
 
 
 def _unwind(coroutine: Any) -> None:
+    # Without a running loop every `await` fails, so a retry around a bare `except` would spin.
+    if any(will_retry(frame, _Freed()) for _, frame, _ in awaiting(coroutine) if is_users(frame)):
+        keep_for_ever(coroutine)
+        return
     # Unlike `close`, this also ends a coroutine whose clean-up awaits.
     try:
         for _ in range(_MAX_AWAITS):

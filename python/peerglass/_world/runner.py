@@ -16,11 +16,14 @@ from typing import Any, TypeVar
 from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass._search.result import add_note
+from peerglass._world.checks import awaiting_conditions
 from peerglass._world.failures import is_unretrieved
+from peerglass._world.frames import is_users, place
 from peerglass._world.inputs import Inputs, outside
 from peerglass._world.loop import _Loop
-from peerglass._world.process import Process, retire
+from peerglass._world.process import Process, keep_for_ever, retire
 from peerglass._world.resources import Resources
+from peerglass._world.unwinding import awaiting
 
 T = TypeVar("T")
 
@@ -31,7 +34,15 @@ _CLEAN_UP_SECONDS = 3600
 """A clean-up is cancelled after this simulated time. It may wait for a task that has ended."""
 
 _REAL_CLEAN_UP_SECONDS = 60
-"""In a world that has used a real thread or socket, this much real time must have passed too."""
+"""In a world that may use a real thread or socket, this much real time must have passed too."""
+
+_MAX_CANCELLATIONS = 5
+"""`close` abandons the tasks that outlast this many. Each nested clean-up may need its own."""
+
+_STUCK = (
+    "closing World(seed={}) has abandoned the tasks that outlasted {} cancellations: {}: raise "
+    "`asyncio.CancelledError` again where it is caught"
+)
 
 _OWN_TASKS = ("shutdown_asyncgens", "shutdown_default_executor")
 """These tasks of the runner end with the generators and with the threads."""
@@ -53,6 +64,8 @@ class Runner:
         self._killed: list[Process] = []
         self._resources: defaultdict[str, Resources] = defaultdict(Resources)
         self._has_failed = False
+        self._overdue = 0
+        """How often the time for the clean-up has run out."""
 
     def start(self, name: str, application: Callable[[T], Awaitable[object]], peer: T) -> Process:
         """Starts an application in a new process."""
@@ -111,23 +124,53 @@ class Runner:
         self._check_idle()
         try:
             self.conclude(error)
+        except BaseException as hidden:
+            error = hidden
+            raise
         finally:
-            self.loop.is_ending = True
-            self.loop.before_time = self.loop.after_time = None
-            with self._running():
-                if self._is_isolated:
-                    self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, _real_time())
+            if stuck := self._end_tasks():
+                why = _STUCK.format(self._seed, _MAX_CANCELLATIONS, ", ".join(stuck))
+                if error is None:
+                    raise PeerglassError(why)
+                add_note(error, why)
+
+    def _end_tasks(self) -> list[str]:
+        """Closes the loop, and describes the tasks that it has had to abandon."""
+        self.loop.is_ending = True
+        self.loop.before_time = self.loop.after_time = None
+        stuck: list[str] = []
+        with self._running():
+            self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, _real_time())
+            try:
                 self._runner.close()
-            with _outer_loop_suspended():
-                retire(self._killed)
+            except RuntimeError:
+                if self._overdue < _MAX_CANCELLATIONS:
+                    raise
+                stuck = [_described(*it) for it in self._users_tasks()]
+                keep_for_ever(self.loop.tasks())
+        with _outer_loop_suspended():
+            retire(self._killed)
+        return stuck
 
     def _cancel_again(self, start: float) -> None:
         # Simulated time races ahead while a clean-up waits for something real.
-        if not self.inputs.escapes or _real_time() > start + _REAL_CLEAN_UP_SECONDS:
-            for task, _ in self.loop.tasks():
-                if getattr(task.get_coro(), "__name__", None) not in _OWN_TASKS:
+        may_be_real = self.inputs.escapes or not self._is_isolated
+        if not may_be_real or _real_time() > start + _REAL_CLEAN_UP_SECONDS:
+            tasks = [task for task, _ in self._users_tasks()]
+            self._overdue += bool(tasks)
+            if tasks and self._overdue >= _MAX_CANCELLATIONS:
+                self.loop.stop()
+            else:
+                for task in tasks:
                     task.cancel()
         self.loop.call_later(_CLEAN_UP_SECONDS, self._cancel_again, start)
+
+    def _users_tasks(self) -> list[tuple[asyncio.Task[Any], Process]]:
+        return [
+            (task, process)
+            for task, process in self.loop.tasks()
+            if getattr(task.get_coro(), "__name__", None) not in _OWN_TASKS
+        ]
 
     def _check_idle(self) -> None:
         if self.loop.is_closed():
@@ -143,7 +186,7 @@ class Runner:
 
     @contextmanager
     def _running(self) -> Iterator[None]:
-        with _outer_loop_suspended(), self.inputs.simulated():
+        with _outer_loop_suspended(), self.inputs.simulated(), awaiting_conditions():
             self._world.set_running(True)
             try:
                 yield
@@ -179,6 +222,13 @@ async def _host(loop: _Loop, application: Callable[[T], Awaitable[object]], peer
         raise
     except BaseException as error:  # `pytest.fail` raises no `Exception`.
         loop.failures.fail(error, loop.process)
+
+
+def _described(task: asyncio.Task[Any], process: Process) -> str:
+    frames = [frame for _, frame, _ in awaiting(task.get_coro()) if is_users(frame)]
+    if not frames:
+        return f"a task in {process}"
+    return f"`{frames[-1].f_code.co_name}` in {process} ({place(frames[-1], frames[-1].f_lineno)})"
 
 
 @contextmanager
