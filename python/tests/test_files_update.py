@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import mmap
 import random
+import time
 from pathlib import Path
 
 import pytest
-from peerglass import files
+from peerglass import PeerglassError, files
 from test_files import address, local
 
 
@@ -45,6 +47,21 @@ def test_an_update_reports_its_changes_and_is_served_without_the_sender() -> Non
         with local("c", bootstrap=[address(b)]) as c:
             c.get(share.cid, "third")
     assert names("third") == names("course")
+
+
+def test_a_change_without_a_new_time_is_shared_again_once_a_receiver_has_missed_it() -> None:
+    with Path("course/week/video").open("r+b") as file, mmap.mmap(file.fileno(), 0) as video:
+        # Only the first write to a page sets the file's times.
+        video[:3] = b"old"
+        # A recent file is always read again.
+        time.sleep(2.1)
+        with local("a") as a, local("b", timeout=1) as b:
+            share = a.share("course")
+            video[:3] = b"new"
+            with pytest.raises(PeerglassError):
+                b.get(share.ticket, "first")
+            b.get(a.share("course").ticket, "second")
+    assert Path("second/week/video").read_bytes()[:3] == b"new"
 
 
 def test_files_are_excluded_listed_and_chosen() -> None:

@@ -4,6 +4,7 @@
 
 mod hints;
 mod keeping;
+mod moving;
 mod publishing;
 mod restart;
 mod side_by_side;

@@ -185,8 +185,8 @@ fn nothing_to_undo(bin: &Bin) -> String {
             name(copy),
             Hint::new("undo").arg(copy)
         ),
-        (None, None) => "it has no bin, so no update or overwrite is known: if you have moved it, \
-                         move it back first"
+        (None, None) => "it has no bin, so no update or overwrite is known: `peerglass clean` \
+                         lists the copies that have one"
             .to_owned(),
     }
 }

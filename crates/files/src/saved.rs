@@ -46,6 +46,9 @@ pub(crate) struct Contents {
     /// The same for the folders that contain those entries.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) parents: Vec<(RawPath, Vec<u8>)>,
+    /// The excluded entries whose names a shared entry has too.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) namesakes: Vec<RawPath>,
     /// The limits for sending and for receiving.
     pub(crate) limits: [Option<SavedLimit>; 2],
     /// The kept downloads, by id.

@@ -219,7 +219,9 @@ impl Service {
 fn kept_downloads(service: &Service) -> Result<Vec<Kept>, Error> {
     let all = service.saved.read()?.downloads.into_iter();
     Ok(Vec::from_iter(all.map(|(id, record)| {
-        service.downloads.describe(id, &record)
+        service
+            .downloads
+            .describe(id, &record, service.node.store())
     })))
 }
 

@@ -6,7 +6,13 @@
 use super::{Verdict, words};
 use crate::tools::Failure;
 
-const CRATES: [&str; 3] = ["crates/store/src/", "crates/files/src/", "crates/node/src/"];
+const CRATES: [&str; 5] = [
+    "crates/store/src/",
+    "crates/files/src/",
+    "crates/node/src/",
+    "crates/cli/src/",
+    "crates/py/src/",
+];
 /// The module that displaces files, and the wrappers of system calls.
 const EXEMPT: [&str; 2] = ["crates/store/src/displace/", "crates/store/src/platform"];
 const CALLS: [&str; 11] = [
@@ -24,8 +30,19 @@ const CALLS: [&str; 11] = [
 ];
 
 const DATA: &str = "in the data directory or a temporary one";
+const RESULTS: &str = "earlier results, at an output that the user has named";
 /// The files with such calls, their number, and what they destroy.
 const ALLOWED: &[(&str, usize, &str)] = &[
+    ("cli/src/commands/chat/transports.rs", 1, DATA),
+    ("cli/src/commands/demo/mod.rs", 1, RESULTS),
+    ("cli/src/commands/demo/real.rs", 2, DATA),
+    ("cli/src/commands/piped.rs", 3, DATA),
+    (
+        "cli/src/destination.rs",
+        1,
+        "the unfinished output of this command",
+    ),
+    ("cli/src/running/daemon.rs", 2, DATA),
     ("files/src/chunks/convert.rs", 2, DATA),
     ("files/src/codes/redemption.rs", 1, DATA),
     ("files/src/daemon/server.rs", 1, DATA),
@@ -37,6 +54,9 @@ const ALLOWED: &[(&str, usize, &str)] = &[
     ("files/src/scratch.rs", 1, DATA),
     ("files/src/web/upload/folder.rs", 2, "unfinished uploads"),
     ("node/src/run.rs", 1, DATA),
+    ("py/src/recorded.rs", 1, RESULTS),
+    ("py/src/scenario_file.rs", 1, RESULTS),
+    ("py/src/simulate.rs", 1, RESULTS),
     ("store/src/disk/flat.rs", 6, DATA),
     ("store/src/disk/other_stores.rs", 2, DATA),
     (
@@ -66,7 +86,7 @@ const ALLOWED: &[(&str, usize, &str)] = &[
         1,
         "nothing: both names are the same entry",
     ),
-    ("store/src/update/record.rs", 1, DATA),
+    ("store/src/update/record.rs", 2, DATA),
     (
         "store/src/update/staging.rs",
         1,

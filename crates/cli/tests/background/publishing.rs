@@ -6,12 +6,12 @@ use super::keeping::{joining, keep, kept, wait_until_complete};
 use super::{node, share};
 use crate::support::{ALONE, Ended, Home, Running, field, tree, until};
 
-fn run(home: &Home, arguments: &[&str]) -> Ended {
+pub(super) fn run(home: &Home, arguments: &[&str]) -> Ended {
     home.run(&[arguments, &ALONE].concat())
 }
 
 /// Returns the daemon of a teacher who publishes and lists `course`, and that share.
-fn publish_to(teacher: &Home, pupil: &Home) -> (Running, Value) {
+pub(super) fn publish_to(teacher: &Home, pupil: &Home) -> (Running, Value) {
     teacher.write("course/sheet", "week 1");
     teacher.write("course/slides", "slides");
     let daemon = node(teacher, &[]);

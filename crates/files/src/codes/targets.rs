@@ -68,10 +68,10 @@ pub(super) fn is_earlier_download(dir: &Path, out: &Path, offer: &Offer) -> bool
     let records = Records::new(dir);
     let name = sanitized_name(offer);
     let inside = out.join(&name);
-    if records.recognizes(&inside) {
+    if inside.exists() && records.has(&inside) {
         return false;
     }
-    out.ends_with(name) && !inside.exists() || records.has(out) || records.recognizes(out)
+    out.ends_with(name) && !inside.exists() || records.has(out)
 }
 
 /// Returns the working directory if it is an earlier download of `offer`, and therefore the default

@@ -68,7 +68,7 @@ impl Service {
         let _ = tokio::time::timeout(wait, self.downloads.first_activity(id)).await;
         let latest = self.saved.load().await?.downloads.remove(&id);
         let record = latest.unwrap_or(record);
-        Ok(self.downloads.describe(id, &record))
+        Ok(self.downloads.describe(id, &record, self.node.store()))
     }
 
     /// Serves the version of a recorded download that has arrived, and resumes the download.

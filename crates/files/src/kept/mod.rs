@@ -12,6 +12,8 @@ pub(crate) mod running;
 
 use std::path::{Path, PathBuf};
 
+use peerglass_store::DiskStore;
+use peerglass_store::update::Records;
 use serde::{Deserialize, Serialize};
 
 use crate::output_paths::{is_same_path, is_vacant};
@@ -198,6 +200,13 @@ impl Record {
         // Content without bytes may be an empty directory.
         let is_missing = |it: &Arrived| is_vacant(&target) && (it.bytes > 0 || !target.exists());
         self.arrived.as_ref().is_some_and(is_missing)
+    }
+
+    /// Returns whether another download has written to the target since its version arrived. It
+    /// blocks.
+    fn is_replaced(&self, store: &DiskStore) -> bool {
+        let delivered = Records::new(store.dir()).version(&self.target());
+        (self.current().zip(delivered)).is_some_and(|(kept, cid)| kept.cid != cid.to_string())
     }
 
     /// Returns whether `what` is its target or one of its CIDs.

@@ -3,11 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use peerglass_store::DiskStore;
 use peerglass_store::update::{Bin, Mark};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
 use super::{Kept, KeptState, Record};
+
+const REPLACED: &str = "another `get` has put other content into the copy: `peerglass undo` with its \
+                        path goes back, and repeating `get --keep` restores the kept version";
 
 /// The tasks, by the ids of their records.
 #[derive(Clone, Default)]
@@ -70,7 +74,7 @@ impl Running {
     }
 
     /// Describes a download. It blocks.
-    pub(crate) fn describe(&self, id: u64, record: &Record) -> Kept {
+    pub(crate) fn describe(&self, id: u64, record: &Record, store: &DiskStore) -> Kept {
         let displaced = Bin::of(&record.target()).displaced_since(Mark::default());
         let kept = Kept {
             bin: displaced.map(|it| it.directory.display().to_string()),
@@ -86,11 +90,13 @@ impl Running {
             (None, None) => (KeptState::Waiting, (0, 0)),
         };
         let fetch_error = activity.fetch_error.filter(|_| state == KeptState::Waiting);
+        let is_replaced = state == KeptState::Complete && record.is_replaced(store);
+        let replaced = is_replaced.then(|| REPLACED.to_owned());
         Kept {
             state,
             done,
             total,
-            problem: activity.publication_error.or(fetch_error),
+            problem: activity.publication_error.or(fetch_error).or(replaced),
             ..kept
         }
     }

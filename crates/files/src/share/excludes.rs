@@ -10,7 +10,8 @@ use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
-use super::moved::patterns_for_moved;
+use super::listing::Exclusion;
+use super::moved::{patterns_for_moved, remember};
 use super::walk::has_entry;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error};
@@ -216,27 +217,10 @@ fn merge(saved: &[String], given: &[String]) -> Vec<String> {
 }
 
 /// Records the patterns of `request`, which have left out the entries `excluded`. It blocks.
-pub(super) fn record(saved: &mut Contents, request: &ShareRequest, excluded: &[String]) {
+pub(super) fn record(saved: &mut Contents, request: &ShareRequest, excluded: &[Exclusion]) {
     let top = resolved(&request.path.path());
     let patterns = &request.exclude;
-    let new = BTreeSet::from_iter(excluded.iter().map(|subpath| top.join(subpath)));
-    // A share above or below may still exclude what this one includes.
-    let others = Vec::from_iter(saved.excludes.iter().filter_map(|(folder, patterns)| {
-        let folder = Some(folder.path()).filter(|it| *it != top && overlap(it, &top))?;
-        excluder(&folder, patterns).ok()
-    }));
-    saved.excluded.retain(|(entry, _)| {
-        let entry = entry.path();
-        !entry.starts_with(&top)
-            || !new.contains(&entry) && others.iter().any(|it| it(&entry, !entry.is_file()))
-    });
-    let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
-    (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
-    let entries = Vec::from_iter(saved.excluded.iter().map(|(entry, _)| entry.path()));
-    let parents = BTreeSet::from_iter(entries.iter().filter_map(|it| it.parent()));
-    (saved.parents).retain(|(folder, _)| !folder.path().starts_with(&top));
-    let below = parents.into_iter().filter(|it| it.starts_with(&top));
-    saved.parents.extend(below.filter_map(identified));
+    remember(saved, &top, excluded);
     let Contents {
         excludes,
         identities,

@@ -1,7 +1,9 @@
 //! [`Listing`]: what an import has in fact excluded and included. `share` reports only that, so it
 //! cannot say one thing and share another.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 
 use peerglass_core::plain::one_line;
 use serde::{Deserialize, Serialize};
@@ -22,6 +24,16 @@ pub(crate) struct Listing {
     pub(super) excluded: Vec<String>,
     /// The `.git` folders that are shared.
     repositories: Vec<String>,
+    /// The names of the shared entries.
+    #[serde(skip)]
+    names: BTreeSet<OsString>,
+}
+
+/// An entry that a share has left out.
+pub(super) struct Exclusion {
+    pub(super) subpath: PathBuf,
+    /// Whether a shared entry has the same name.
+    pub(super) has_namesake: bool,
 }
 
 impl Listing {
@@ -32,10 +44,23 @@ impl Listing {
             self.folders += usize::from(is_directory);
             self.excluded.push(subpath.display().to_string());
             self.excluded.truncate(MAX_EXCLUDED);
-        } else if subpath.ends_with(".git/objects") {
+            return;
+        }
+        self.names.extend(subpath.file_name().map(OsString::from));
+        if is_directory && subpath.ends_with(".git/objects") {
             self.repositories
                 .extend(subpath.parent().map(|it| it.display().to_string()));
         }
+    }
+
+    /// Returns the excluded entries, and forgets the names of the others.
+    pub(super) fn take_exclusions(&mut self) -> Vec<Exclusion> {
+        let names = std::mem::take(&mut self.names);
+        let all = self.excluded.iter().map(PathBuf::from);
+        Vec::from_iter(all.map(|subpath| Exclusion {
+            has_namesake: subpath.file_name().is_some_and(|it| names.contains(it)),
+            subpath,
+        }))
     }
 
     /// Reports on the share at `path`.

@@ -18,8 +18,8 @@ use peerglass_node::{Network, Node, Ticket};
 use peerglass_store::update::is_bin;
 use peerglass_store::{Cid, HashKind, ImportOptions, parse_cid, unixfs};
 
-use self::excludes::Excludes;
-use self::listing::Listing;
+use self::excludes::{Excludes, excludes_any};
+use self::listing::{Exclusion, Listing};
 use self::outcome::{Protected, Share};
 use self::walk::walk;
 use crate::error::{Code, Error, While};
@@ -89,6 +89,10 @@ impl ShareRequest {
         Ok(request)
     }
 
+    fn has_patterns(&self) -> bool {
+        excludes_any(&self.exclude) || !self.inherited.is_empty()
+    }
+
     /// Returns a test for whether an entry below `path` is left out of the share.
     fn excluder(&self, path: &Path) -> Result<impl Fn(&Path, bool) -> bool + use<>, Error> {
         let own = excluder(path, &self.exclude)?;
@@ -151,9 +155,10 @@ pub(crate) async fn import_share(
         request.path.path(),
         Arc::clone(&listing),
     );
+    let has_patterns = request.has_patterns();
     let excludes = move |entry: &Path, is_directory| {
         let is_excluded = decide(entry, is_directory);
-        if is_excluded || is_directory {
+        if has_patterns || is_directory {
             let subpath = entry.strip_prefix(&root).unwrap_or(entry);
             let mut listing = noted.lock().unwrap_or_else(PoisonError::into_inner);
             listing.note(subpath, is_directory, is_excluded);
@@ -166,12 +171,9 @@ pub(crate) async fn import_share(
         .while_doing(sharing)?;
     let introduced = node.introduce_for(shared.ticket.cid, request.swarm);
     introduced.await.while_doing(sharing)?;
-    let listing = listing
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .clone();
+    let mut listing = std::mem::take(&mut *listing.lock().unwrap_or_else(PoisonError::into_inner));
     service
-        .persist_share(shared.ticket.cid, request, listing.excluded.clone())
+        .persist_share(shared.ticket.cid, request, listing.take_exclusions())
         .await;
     let mut share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
     share.listing = Some(listing);
@@ -181,7 +183,7 @@ pub(crate) async fn import_share(
 impl Service {
     /// Records the current settings of the share `root`. It is unlisted until a request lists it
     /// again.
-    async fn persist_share(&self, root: Cid, request: &ShareRequest, excluded: Vec<String>) {
+    async fn persist_share(&self, root: Cid, request: &ShareRequest, excluded: Vec<Exclusion>) {
         // An `anywhere` node has a throwaway peer id, so its tickets do not survive a restart.
         let survives_restart = self.is_daemon && !self.node.is_anywhere();
         let scope = self.scope();

@@ -1,14 +1,43 @@
 //! Keeps an excluded entry excluded after it has moved to where no pattern matches it.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use peerglass_store::internal::lasting_identity;
 
+use super::listing::Exclusion;
 use super::walk::walk;
 use crate::error::Error;
 use crate::patterns::{excluder, literal};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
+use crate::stores::overlap;
+
+/// Records what identifies the entries that the share of `top` has `excluded`, and their folders.
+pub(super) fn remember(saved: &mut Contents, top: &Path, excluded: &[Exclusion]) {
+    let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(&it.subpath)));
+    // A share above or below may still exclude what this one includes.
+    let others = Vec::from_iter(saved.excludes.iter().filter_map(|(folder, patterns)| {
+        let folder = Some(folder.path()).filter(|it| it != top && overlap(it, top))?;
+        excluder(&folder, patterns).ok()
+    }));
+    let stays = |entry: &RawPath| {
+        let entry = entry.path();
+        !entry.starts_with(top)
+            || !new.contains(&entry) && others.iter().any(|it| it(&entry, !entry.is_file()))
+    };
+    saved.excluded.retain(|(entry, _)| stays(entry));
+    saved.namesakes.retain(stays);
+    let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
+    (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
+    let namesakes = excluded.iter().filter(|it| it.has_namesake);
+    (saved.namesakes).extend(namesakes.map(|it| RawPath::of(&top.join(&it.subpath))));
+    let entries = Vec::from_iter(saved.excluded.iter().map(|(entry, _)| entry.path()));
+    let parents = BTreeSet::from_iter(entries.iter().filter_map(|it| it.parent()));
+    (saved.parents).retain(|(folder, _)| !folder.path().starts_with(top));
+    let below = parents.into_iter().filter(|it| it.starts_with(top));
+    saved.parents.extend(below.filter_map(identified));
+}
 
 /// Returns patterns for the entries of `folder` that `patterns` miss, although they were excluded at
 /// another path, or would be if their folder had not moved. A file with a new name counts as a new
@@ -22,6 +51,11 @@ pub(super) fn patterns_for_moved(
     if entries.is_empty() && parents.is_empty() {
         return Ok(Vec::new());
     }
+    let vanished = entries
+        .iter()
+        .map(|(at, _)| at)
+        .filter(|at| at.symlink_metadata().is_err() && !saved.namesakes.contains(&RawPath::of(at)));
+    let vanished_names = BTreeSet::from_iter(vanished.filter_map(|it| it.file_name()));
     let excludes = excluder(folder, patterns)?;
     let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
     walk(folder, true, |entry, is_directory| {
@@ -35,12 +69,13 @@ pub(super) fn patterns_for_moved(
         };
         let has_moved = old_path(&entries)
             .is_some_and(|at| is_directory || at.file_name() == entry.file_name());
-        // An editor saves a file as a new one, so only its folder tells where it was.
+        // An editor saves a file as a new one, so only its name or folder tells where it was.
+        let has_its_name = (entry.file_name()).is_some_and(|it| vanished_names.contains(it));
         let has_moved_along = renames.iter().any(|(old, new)| {
             (entry.strip_prefix(new)).is_ok_and(|below| excludes(&old.join(below), is_directory))
         });
         renames.extend(old_path(&parents).map(|old| (old, entry.to_owned())));
-        let is_excluded = has_moved || has_moved_along;
+        let is_excluded = has_moved || has_its_name || has_moved_along;
         if is_excluded {
             found.push((entry.to_owned(), is_directory));
         }

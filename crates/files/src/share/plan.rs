@@ -13,7 +13,7 @@ use peerglass_node::internal::NodeExt;
 use peerglass_node::{Node, Ticket};
 use peerglass_store::unixfs::safe_name;
 
-use super::excludes::{Excludes, excludes_any};
+use super::excludes::Excludes;
 use super::others::{reconcile, warn_of_damage, warn_of_taken_names};
 use super::outcome::{Protected, Share};
 use super::{import_share, protect, publish};
@@ -316,8 +316,7 @@ impl Plan {
             .take()
             .filter(|_| request.path.path().is_dir())
         {
-            let has_patterns = excludes_any(&request.exclude) || !request.inherited.is_empty();
-            listing.report(&share.path, has_patterns, reporter);
+            listing.report(&share.path, request.has_patterns(), reporter);
         }
         let path = one_line(&share.path);
         if has_excluded && share.bytes == 0 {

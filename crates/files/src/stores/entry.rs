@@ -160,7 +160,7 @@ pub(crate) fn entries(
     let mut all = stored_entries(store)?;
     // The caller warns if the state file cannot be read.
     for (id, record) in saved.read().unwrap_or_default().downloads {
-        let kept = running.describe(id, &record);
+        let kept = running.describe(id, &record, store);
         // The kept download's state already covers the staged download of an update.
         all.retain(|entry| !is_staged_for(entry.path.as_ref(), &record.target()));
         let is_same_download = |entry: &&mut Entry| {

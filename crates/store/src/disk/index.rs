@@ -242,6 +242,8 @@ pub(crate) enum Location {
     /// In a file that is named for this CID.
     Flat(Cid, u32),
     Place {
+        /// The id of `file`.
+        id: u64,
         file: FileRecord,
         offset: u64,
         size: u32,

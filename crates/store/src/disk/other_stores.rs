@@ -134,7 +134,10 @@ impl DiskStore {
         let mut blocks = Vec::new();
         for cid in cids {
             for location in other.inner.index.locate(cid, usize::MAX)? {
-                let Location::Place { file, offset, size } = location else {
+                let Location::Place {
+                    file, offset, size, ..
+                } = location
+                else {
                     let block = other.read(cid).ok();
                     blocks.extend(block.and_then(|data| Block::verified(*cid, data).ok()));
                     break;

@@ -89,16 +89,31 @@ impl DiskStore {
             let places = self.inner.index.places(cid, limit)?;
             let is_exhausted = places.len() < limit;
             for place in places {
-                match self.read_at(cid, place) {
+                let error = match self.read_at(cid, place.clone()) {
                     Ok(data) => return Ok(data),
-                    Err(error) => drop(first_error.get_or_insert(error)),
+                    Err(error) => error,
+                };
+                if let ReadError::SourceChanged { .. } = error {
+                    self.drop_wrong_memo(place);
                 }
+                first_error.get_or_insert(error);
             }
             if is_exhausted {
                 break;
             }
         }
         first_error.map_or_else(|| self.read(cid), Err)
+    }
+
+    /// Makes the next share read a file that has changed without a new stamp, as through `mmap`.
+    fn drop_wrong_memo(&self, changed: Location) {
+        if let Location::Place { id, mut file, .. } = changed
+            && has_its_stamp(&file)
+            && file.memo.take().is_some()
+        {
+            // If this fails, the next request for the block tries again.
+            let _ = self.commit(vec![Op::File(id, file)]);
+        }
     }
 
     /// Reads without ever writing: a damaged copy is reported and kept.
@@ -159,7 +174,9 @@ impl DiskStore {
             Location::Inline(data) if verify(cid, &data).is_ok() => Ok(data),
             Location::Inline(_) => Err(self.damaged(cid)),
             Location::Flat(stored_cid, size) => self.read_flat(&stored_cid, size),
-            Location::Place { file, offset, size } => read_place(cid, &file, offset, size),
+            Location::Place {
+                file, offset, size, ..
+            } => read_place(cid, &file, offset, size),
         }
     }
 
@@ -196,11 +213,13 @@ fn size_without_reading(location: &Location) -> Option<u32> {
         // An earlier release shared private keys along with the folders that contained them.
         Location::Place { size, .. } if own::may_be_secret(*size) => None,
         Location::Place { file, size, .. } => {
-            let seems_unchanged = file.growing
-                || std::fs::metadata(&file.path).is_ok_and(|now| Stamp::of(&now) == file.stamp);
-            seems_unchanged.then_some(*size)
+            (file.growing || has_its_stamp(file)).then_some(*size)
         }
     }
+}
+
+fn has_its_stamp(file: &FileRecord) -> bool {
+    std::fs::metadata(&file.path).is_ok_and(|now| Stamp::of(&now) == file.stamp)
 }
 
 fn read_place(cid: &Cid, file: &FileRecord, offset: u64, size: u32) -> Result<Bytes, ReadError> {

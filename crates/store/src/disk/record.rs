@@ -9,6 +9,7 @@ use peerglass_core::wire::{FieldReader, WireError, put_bytes_field, put_varint_f
 use crate::access::Access;
 use crate::cid::cid_from_bytes;
 use crate::fields::{path_bytes, path_from};
+use crate::paths::is_mount_point;
 use crate::{Cid, Stamp};
 
 /// The sentinel size and modification time that identify a directory's record.
@@ -28,34 +29,43 @@ pub(crate) struct FileRecord {
     pub(crate) access: Option<Access>,
     /// The result of hashing it: see `memo`.
     pub(crate) memo: Option<Vec<u8>>,
+    /// Whether it is a directory on which a disk was mounted.
+    pub(crate) is_mount_point: bool,
 }
 
 impl FileRecord {
-    /// Returns the record of a complete file, with the owner and mode that it has on disk.
-    pub(crate) fn of_file(path: PathBuf, stamp: Stamp) -> Self {
+    /// Returns the record of a complete file.
+    pub(crate) fn complete(path: PathBuf, stamp: Stamp, access: Option<Access>) -> Self {
         Self {
-            access: Access::at(&path),
             path,
             stamp,
             growing: false,
+            access,
             memo: None,
+            is_mount_point: false,
         }
+    }
+
+    /// As [`FileRecord::complete`], with the owner and mode that the file has on disk.
+    pub(crate) fn of_file(path: PathBuf, stamp: Stamp) -> Self {
+        let access = Access::at(&path);
+        Self::complete(path, stamp, access)
     }
 
     /// Returns the record of a file that a download is writing.
     pub(crate) fn growing(path: PathBuf, size: u64) -> Self {
         Self {
-            path,
-            stamp: Stamp { size, modified: 0 },
             growing: true,
-            access: None,
-            memo: None,
+            ..Self::complete(path, Stamp { size, modified: 0 }, None)
         }
     }
 
-    /// Returns the record of a directory, of which only the owner and mode matter.
+    /// Returns the record of a directory, which has no stamp.
     pub(crate) fn of_directory(path: PathBuf) -> Self {
-        Self::of_file(path, NO_STAMP)
+        Self {
+            is_mount_point: is_mount_point(&path),
+            ..Self::of_file(path, NO_STAMP)
+        }
     }
 
     pub(crate) fn is_directory(&self) -> bool {
@@ -76,17 +86,14 @@ impl FileRecord {
         if let Some(memo) = &self.memo {
             put_bytes_field(&mut out, 8, memo);
         }
+        if self.is_mount_point {
+            put_varint_field(&mut out, 9, 1);
+        }
         out
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut record = Self {
-            path: PathBuf::new(),
-            stamp: NO_STAMP,
-            growing: false,
-            access: None,
-            memo: None,
-        };
+        let mut record = Self::complete(PathBuf::new(), NO_STAMP, None);
         let mut fields = FieldReader::new(bytes);
         while let Some((number, value)) = fields.next().ok()? {
             match number {
@@ -101,6 +108,7 @@ impl FileRecord {
                 6 => record.access.get_or_insert_default().group = value.varint().ok()? as u32,
                 7 => record.access.get_or_insert_default().mode = value.varint().ok()? as u32,
                 8 => record.memo = Some(value.bytes().ok()?.to_vec()),
+                9 => record.is_mount_point = value.varint().ok()? != 0,
                 _ => {}
             }
         }

@@ -74,9 +74,15 @@ impl Snapshot {
         {
             let (key, value) = place?;
             let (offset, size) = value.value();
-            let id = key.value().last_chunk();
-            if let Some(file) = self.file(id.map_or(0, |id| u64::from_be_bytes(*id)))? {
-                found.push(Location::Place { file, offset, size });
+            let id = key.value().last_chunk().copied();
+            let id = id.map_or(0, u64::from_be_bytes);
+            if let Some(file) = self.file(id)? {
+                found.push(Location::Place {
+                    id,
+                    file,
+                    offset,
+                    size,
+                });
             }
         }
         Ok(found)

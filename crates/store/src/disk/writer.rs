@@ -16,6 +16,7 @@ use crate::cid::RAW;
 use crate::download::part_path;
 use crate::hash::Block;
 use crate::import::{Excludes, Progress, import_path, import_reader, write_directory};
+use crate::paths::is_mount_point;
 use crate::platform::identity;
 use crate::unixfs::Entry;
 use crate::{
@@ -66,6 +67,7 @@ impl DiskStore {
         let gc_guard = self.pause_gc();
         let mut writer = Writer::new(self, false)?;
         writer.excludes = excludes;
+        writer.share = Some(&path);
         writer.memos = Some(Memos::new(options, when));
         // Do not record the directories above the share.
         writer.directories.extend(path.parent().map(Path::to_owned));
@@ -221,6 +223,8 @@ struct Writer<'a> {
     /// Files that must not be shared, keyed by identity so that any path to them matches.
     refused: BTreeMap<(u64, u64), Why>,
     excludes: Excludes<'a>,
+    /// The path that is shared in place.
+    share: Option<&'a Path>,
     /// `None` if every file is to be read.
     memos: Option<Memos>,
 }
@@ -239,6 +243,7 @@ impl<'a> Writer<'a> {
             directories: BTreeSet::new(),
             refused: refused(store)?,
             excludes: &|_, _| false,
+            share: None,
             memos: None,
         })
     }
@@ -285,6 +290,16 @@ impl<'a> Writer<'a> {
         let links = Local::of(&cid, &self.store.read_only(&cid).ok()?).links;
         let below = links.into_iter().map(|it| self.count_indexed(it, id));
         below.chain([Some(1)]).sum()
+    }
+
+    /// Returns whether a disk was mounted at `directory` inside the share, and has left it empty.
+    /// If the whole share is empty, followers notice that themselves.
+    fn lacks_disk(&self, directory: &Path) -> bool {
+        let known = || self.known.find(&self.store.inner.index, directory);
+        self.share.is_some_and(|top| top != directory)
+            && known().is_some_and(|(_, it)| it.is_mount_point)
+            && fs::read_dir(directory).is_ok_and(|mut all| all.next().is_none())
+            && !is_mount_point(directory)
     }
 
     /// Buffers a block that the store itself will hold.
@@ -334,6 +349,9 @@ impl BlockSink for Writer<'_> {
     }
 
     fn refuses(&self, path: &Path, stat: &fs::Metadata) -> Option<Why> {
+        if stat.is_dir() && self.lacks_disk(path) {
+            return Some(Why::UNMOUNTED);
+        }
         self.refused.get(&identity(path, stat)?).copied()
     }
 

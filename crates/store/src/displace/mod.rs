@@ -30,7 +30,7 @@ pub(crate) use rescue::Rescue;
 use crate::error::IoContext;
 use crate::own::BIN;
 use crate::paths::{exists, hidden_beside, is_directory, is_mount_point, leaves};
-use crate::platform::is_planted;
+use crate::platform::{is_planted, rename_new};
 use crate::{StorageError, private};
 
 /// The start of the name of an operation's directory, which is only a number.
@@ -108,6 +108,16 @@ impl Bin {
     pub fn empty(&self) -> Result<(), StorageError> {
         let remove = |it: PathBuf| fs::remove_dir_all(&it).doing("remove", &it);
         self.directory().map_or(Ok(()), remove)
+    }
+
+    /// Follows a copy that was moved, unless the bin `new` exists already. Returns whether nothing
+    /// stays behind.
+    pub(crate) fn move_to(&self, new: &Self) -> bool {
+        let Some(directory) = self.directory() else {
+            return true;
+        };
+        let is_moved = |place: PathBuf| rename_new(&directory, &place).is_ok();
+        new.directory().is_none() && new.places().any(is_moved)
     }
 
     /// Returns the end of the history so far.

@@ -108,13 +108,8 @@ impl Output {
                 continue;
             };
             file.location = Location::Final;
-            let record = FileRecord {
-                path: under(&self.out, &file.path),
-                stamp: fingerprint.stamp,
-                growing: false,
-                access: fingerprint.access,
-                memo: None,
-            };
+            let path = under(&self.out, &file.path);
+            let record = FileRecord::complete(path, fingerprint.stamp, fingerprint.access);
             ops.push(Op::File(file.id, record));
         }
         Ok(ops)

@@ -412,13 +412,7 @@ impl Output {
             self.complete(number)?;
         }
         let record = match location {
-            Location::Final => FileRecord {
-                path,
-                stamp: fingerprint.stamp,
-                growing: false,
-                access: None,
-                memo: None,
-            },
+            Location::Final => FileRecord::complete(path, fingerprint.stamp, None),
             _ => FileRecord::growing(path, size),
         };
         Ok(Some(Op::File(id, record)))

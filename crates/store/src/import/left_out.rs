@@ -1,5 +1,6 @@
 //! Entries that an import leaves out, and why. A bad entry is reported but does not stop the rest.
 
+use std::fmt;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -54,11 +55,27 @@ pub enum Why {
     #[error("it lies more than {MAX_DEPTH} directories deep: share a part of the tree by itself")]
     TooDeep,
     /// Reading it failed.
-    #[error("it cannot be read ({0})")]
+    #[error(fmt = unreadable)]
     Unreadable(ErrorKind),
 }
 
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "thiserror requires this signature"
+)]
+fn unreadable(kind: &ErrorKind, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    match Why::Unreadable(*kind) {
+        Why::UNMOUNTED => f.write_str(
+            "its disk is not mounted: mount it, or remove the empty folder if its files are gone",
+        ),
+        _ => write!(f, "it cannot be read ({kind})"),
+    }
+}
+
 impl Why {
+    /// A mount point without its disk. Linux reports the same error for a FUSE server that is gone.
+    pub(crate) const UNMOUNTED: Self = Self::Unreadable(ErrorKind::NotConnected);
+
     /// Returns whether the entry should have been imported but could not be.
     #[must_use]
     pub fn is_failure(self) -> bool {

@@ -203,9 +203,8 @@ impl Update {
                     let before = old.map(|old| metadata(&self.record.nodes, old));
                     let after = metadata(&self.tree.nodes, &entry);
                     merge_mode(&to, &from, [before.unwrap_or_default(), after]);
-                } else if let Change::Conflict(aside) = &change {
-                    keep_restrictions(&to.with_file_name(aside), &from);
                 }
+                keep_private(&change, &to, &from);
                 self.operation.put(&from, &to)?;
                 self.changes.insert(subpath.to_owned(), change);
                 // A new mode or time does not make the user's content the sender's.
@@ -237,8 +236,9 @@ impl Update {
         if change == Some(Change::Replaced) {
             self.operation.remove(&to)?;
         }
-        self.operation.relocate(&from, &to)?;
         let change = change.unwrap_or(Change::Moved(source.to_owned()));
+        keep_private(&change, &to, &from);
+        self.operation.relocate(&from, &to)?;
         self.changes.insert(subpath.to_owned(), change);
         self.record.entries.remove(source);
         if is_unchanged {
@@ -351,6 +351,13 @@ impl Update {
         };
         self.left_out.insert(subpath.to_owned(), why);
         Ok(())
+    }
+}
+
+/// Gives other users no more access to `new` than to the file that a conflict has taken from `path`.
+fn keep_private(change: &Change, path: &Path, new: &Path) {
+    if let Change::Conflict(aside) = change {
+        keep_restrictions(&path.with_file_name(aside), new);
     }
 }
 

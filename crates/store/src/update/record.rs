@@ -17,7 +17,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{self, ErrorKind, Write};
+use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -89,25 +89,37 @@ impl Records {
         Self(dir.join(RECORDS))
     }
 
-    /// Returns whether something was downloaded to `out`.
+    /// Returns whether something was downloaded to `out`, or was moved there on its disk.
     #[must_use]
     pub fn has(&self, out: &Path) -> bool {
-        self.empty(out).file.exists()
-    }
-
-    /// Returns whether `out` is a download, even one that was renamed or moved on its disk.
-    #[must_use]
-    pub fn recognizes(&self, out: &Path) -> bool {
-        let is_known = |id: Vec<u8>| self.all().any(|it| it.identity.as_ref() == Some(&id));
-        out.exists() && (self.has(out) || lasting_identity(out).is_some_and(is_known))
+        self.empty(out).file.exists() || self.moved_to(out).is_some()
     }
 
     /// Returns the record of `out`. One that is missing, damaged or of a later version is empty,
     /// which makes an update keep every file.
+    ///
+    /// If the copy was moved to `out`, its record and its bin are moved there too.
     #[must_use]
     pub fn load(&self, out: &Path) -> Record {
-        let read = Record::read(self.empty(out).file);
-        read.unwrap_or_else(|| self.empty(out))
+        let record = self.at(out);
+        if record.identity == lasting_identity(&record.destination) {
+            return record;
+        }
+        let moved = self.moved_to(out);
+        moved.map_or(record, |moved| self.relocate(moved, out))
+    }
+
+    /// Returns the version that was last delivered to `out`, without reading the whole record.
+    #[must_use]
+    pub fn version(&self, out: &Path) -> Option<Cid> {
+        let file = fs::File::open(self.empty(out).file).ok()?;
+        let mut start = Vec::new();
+        file.take(BUFFER_BYTES as u64)
+            .read_to_end(&mut start)
+            .ok()?;
+        let mut fields = FieldReader::new(start.strip_prefix(HEADER)?);
+        let (_, root) = std::iter::from_fn(|| fields.next().ok()?).find(|it| it.0 == 2)?;
+        cid_from_bytes(root.bytes().ok()?).ok()
     }
 
     /// Returns the nearest copy above the absolute `path` to which that entry was delivered.
@@ -115,7 +127,7 @@ impl Records {
     pub fn copy_with<'a>(&self, path: &'a Path) -> Option<&'a Path> {
         path.ancestors().skip(1).find(|copy| {
             let subpath = path.strip_prefix(copy).unwrap_or(path);
-            self.load(copy).entries.contains_key(subpath)
+            self.at(copy).entries.contains_key(subpath)
         })
     }
 
@@ -147,6 +159,38 @@ impl Records {
             }
         }
         bins.into_values().collect()
+    }
+
+    fn at(&self, out: &Path) -> Record {
+        let read = Record::read(self.empty(out).file);
+        read.unwrap_or_else(|| self.empty(out))
+    }
+
+    /// Returns the record of the copy that has left its path, and is now at `out`.
+    fn moved_to(&self, out: &Path) -> Option<Record> {
+        let identity = Some(lasting_identity(&with_resolved_parent(out))?);
+        let mut same = self.all().filter(|it| it.identity == identity);
+        same.find(|it| lasting_identity(&it.destination) != identity)
+    }
+
+    fn relocate(&self, old: Record, out: &Path) -> Record {
+        let (old_file, old_bin) = (old.file.clone(), Bin::of(&old.destination));
+        let Record {
+            file, destination, ..
+        } = self.empty(out);
+        let new = Record {
+            file,
+            destination,
+            ..old
+        };
+        // An old record that stayed would be outdated when the copy is moved back.
+        if new.save().is_ok() {
+            let _ = fs::remove_file(old_file);
+        }
+        if !old_bin.move_to(&Bin::of(out)) {
+            let _ = self.add_bin(&old_bin);
+        }
+        new
     }
 
     fn all(&self) -> impl Iterator<Item = Record> {

@@ -47,6 +47,8 @@ pub struct Undone {
 /// Undoes the last operation in `bin` that has not been undone. Returns `None` if there is none.
 pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError> {
     let copy = bin.copy();
+    // The bin of a moved copy arrives with its record.
+    drop(records.load(copy));
     // Staging excludes updates, but needs a directory that a mistyped path lacks.
     let _staging = bin.directory().map(|_| Staging::open(copy)).transpose()?;
     let Some(mut journal) = last_to_undo(bin)? else {

@@ -1,0 +1,121 @@
+//! Copies, excluded files and disks that are moved between two commands.
+
+use std::fs::{self, rename};
+use std::os::unix::fs::PermissionsExt;
+
+use super::keeping::{keep, kept, wait_until_complete};
+use super::publishing::{publish_to, run};
+use super::{node, share};
+use crate::support::{Ended, Home, field, tree};
+
+/// Shares `course` again, and updates `copy`.
+fn update(teacher: &Home, pupil: &Home, copy: &str) -> Ended {
+    let shared = share(teacher, &["course"]).json();
+    let ticket = field(&shared, "ticket");
+    run(pupil, &["get", "--update", ticket, "-o", copy]).fine()
+}
+
+#[test]
+fn a_moved_copy_keeps_its_record_and_its_bin() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    fs::create_dir(pupil.path("term")).unwrap();
+    let (mut path, mut versions) = ("course", Vec::new());
+    for (week, next) in ["course", "term/maths", "course", "old"].iter().enumerate() {
+        rename(pupil.path(path), pupil.path(next)).unwrap();
+        path = next;
+        versions.push(tree(&pupil.path(path)));
+        teacher.write("course/sheet", format!("the sheet of week {week}"));
+        update(&teacher, &pupil, path);
+        assert!(tree(&pupil.path(path)) == tree(&teacher.path("course")));
+    }
+    rename(pupil.path(path), pupil.path("last")).unwrap();
+    while let Some(earlier) = versions.pop() {
+        pupil.run(&["undo", "last"]).fine();
+        assert!(tree(&pupil.path("last")) == earlier);
+    }
+}
+
+#[test]
+fn an_excluded_file_that_is_saved_anew_and_moved_is_known_by_its_name() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for path in ["exam", "key/main.py", "week/main.py"] {
+        teacher.write(&format!("course/{path}"), "1");
+    }
+    let bytes = |patterns: &[&str]| {
+        let shared = share(&teacher, &[&["course"], patterns].concat()).fine();
+        shared.json()["bytes"].clone()
+    };
+    assert_eq!(bytes(&["--exclude=/exam", "--exclude=/key/main.py"]), 1);
+    teacher.write("course/week/exam", "secret");
+    for path in ["course/exam", "course/key/main.py"] {
+        fs::remove_file(teacher.path(path)).unwrap();
+    }
+    assert_eq!(bytes(&[]), 1);
+    assert_eq!(bytes(&[]), 1);
+    assert_eq!(bytes(&["--exclude=!/week/exam"]), 7);
+}
+
+#[test]
+fn a_file_that_is_moved_onto_a_private_one_is_private_too() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let notes = pupil.path("course/notes");
+    fs::write(&notes, "mine").unwrap();
+    fs::set_permissions(&notes, PermissionsExt::from_mode(0o600)).unwrap();
+    rename(teacher.path("course/slides"), teacher.path("course/notes")).unwrap();
+    update(&teacher, &pupil, "course");
+    assert_eq!(pupil.read("course/notes"), b"slides");
+    assert_eq!(notes.metadata().unwrap().permissions().mode() & 0o77, 0);
+}
+
+#[test]
+fn status_says_when_another_download_has_replaced_a_kept_copy() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    let _keeper = node(&pupil, &[]);
+    let keep = || drop(keep(&pupil, &["teacher/course", "-o", "course"]).fine());
+    keep();
+    teacher.write("other/sheet", "another course");
+    let other = share(&teacher, &["other"]).fine().json();
+    let undo = || drop(pupil.run(&["undo", "course"]).fine());
+    for remedy in [&undo as &dyn Fn(), &keep] {
+        wait_until_complete(&pupil);
+        let ticket = field(&other, "ticket");
+        run(&pupil, &["get", "--update", ticket, "-o", "course"]).fine();
+        assert!(field(&kept(&pupil)[0], "problem").contains("other content"));
+        remedy();
+        wait_until_complete(&pupil);
+        assert!(kept(&pupil)[0]["problem"].is_null());
+        assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn the_files_of_a_disk_that_is_not_mounted_have_not_been_deleted() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    let videos = teacher.path("course/videos");
+    let Some(disk) = Small::mount(&videos, 64) else {
+        return test_support::skip(WHY);
+    };
+    teacher.write("course/videos/1", "video");
+    update(&teacher, &pupil, "course");
+    drop(disk);
+    for week in ["week 22", "week 333"] {
+        teacher.write("course/sheet", week);
+        share(&teacher, &["course"]).fails(1, &["videos", "its disk is not mounted"]);
+        update(&teacher, &pupil, "course");
+        assert_eq!(pupil.read("course/sheet"), week.as_bytes());
+        assert_eq!(pupil.read("course/videos/1"), b"video");
+    }
+    fs::remove_dir(&videos).unwrap();
+    share(&teacher, &["course"]).fine();
+    update(&teacher, &pupil, "course");
+    assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
+}
