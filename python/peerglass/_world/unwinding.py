@@ -15,6 +15,9 @@ from peerglass._world.frames import is_assertion, is_users
 
 Task = asyncio.Task[Any]
 
+_GROUP_EXIT = getattr(asyncio.TaskGroup, "_aexit", asyncio.TaskGroup.__aexit__).__code__
+"""The function in which a task group waits, which depends on the version of Python."""
+
 
 def pending_exceptions(task: Task, tasks: Collection[Task]) -> Iterator[BaseException]:
     """Yields those that wait for a `finally`, an `__aexit__` or the other tasks of a group.
@@ -77,7 +80,7 @@ def gather_of(future: Any) -> Mapping[str, Any]:
 
 
 def _exiting_group(frame: FrameType) -> Any:
-    return frame.f_locals["self"] if frame.f_code is asyncio.TaskGroup.__aexit__.__code__ else None
+    return frame.f_locals["self"] if frame.f_code is _GROUP_EXIT else None
 
 
 def awaiting(awaitable: Any) -> Iterator[tuple[object, FrameType, object]]:
