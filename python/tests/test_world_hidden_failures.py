@@ -334,13 +334,22 @@ def test_a_coroutine_that_the_test_returns_is_run() -> None:
 
 
 @pytest.mark.filterwarnings("ignore:the condition returned")
-@pytest.mark.parametrize("condition", [lambda: (False, "why"), lambda: (False for _ in "a")])
+@pytest.mark.parametrize(
+    "condition", [lambda: (False, "why"), lambda: (False for _ in "a"), lambda: "".isdigit]
+)
 def test_a_condition_that_is_always_true_is_a_gap(condition: Callable[[], object]) -> None:
     async def test(_: World) -> None:
         await assert_eventually(condition)
 
     (gap,) = World.hunt(test, **NO_FAULTS).gaps
     assert "a condition of `assert_eventually` returned" in gap
+
+
+def test_a_condition_may_wait_for_a_function() -> None:
+    async def test(world: World) -> None:
+        await assert_eventually(lambda: world.now > 1 and print)
+
+    assert not World.hunt(test, **NO_FAULTS)
 
 
 def test_the_report_names_an_excused_exception() -> None:

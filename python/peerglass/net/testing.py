@@ -11,6 +11,7 @@ import inspect
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from types import GeneratorType
 from typing import Any, Self
 
@@ -42,6 +43,7 @@ async def assert_eventually(condition: Callable[[], Any], *, timeout: Duration =
     __tracebackhide__ = True
     failure: AssertionError | None = None
     last, interval = "it never returned", _FIRST_INTERVAL
+    was_false = False
     timeout = _seconds(timeout)
     deadline = asyncio.timeout(timeout)
     try:
@@ -50,11 +52,12 @@ async def assert_eventually(condition: Callable[[], Any], *, timeout: Duration =
                 try:
                     value = condition()
                     if value := (await value if inspect.isawaitable(value) else value):
-                        _warn_if_always_true(value)
+                        _warn_if_always_true(value, was_false)
                         return value
                     failure, last = None, f"it last returned {value!r}"
                 except AssertionError as why:
                     failure, last = why, f"it last failed with: {why}"
+                was_false = True
                 await asyncio.sleep(interval)
                 interval = max(min(interval * 2, timeout / 100), _FIRST_INTERVAL)
     except TimeoutError:
@@ -63,12 +66,15 @@ async def assert_eventually(condition: Callable[[], Any], *, timeout: Duration =
     raise AssertionError(f"the condition was not met within {timeout} s: {last}") from failure
 
 
-def _warn_if_always_true(value: object) -> None:
+def _warn_if_always_true(value: object, was_false: bool) -> None:
     match value:
         case GeneratorType():
             why = "a generator, which is always true: use `all(…)`"
         case (False, str()):
             why = "`(False, reason)`, which is true: use `assert holds, reason`"
+        # A condition may also wait for a callback to be registered.
+        case _ if not was_false and (inspect.isroutine(value) or isinstance(value, partial)):
+            why = "a function, which is always true: call it, or compare it with `None`"
         case _:
             return
     warn(f"the condition returned {why}")
