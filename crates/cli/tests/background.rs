@@ -5,6 +5,7 @@
 mod hints;
 mod keeping;
 mod moving;
+mod parts;
 mod publishing;
 mod restart;
 mod side_by_side;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use peerglass_core::{Name, Saved, expose};
 
 use crate::Cid;
-use crate::disk::DiskStore;
+use crate::disk::{DiskStore, Root};
 use crate::download::{Download, PartCheck};
 use crate::error::StorageError;
 use crate::import::{Excludes, ImportError, ImportOptions, Imported, Progress};
@@ -35,6 +35,12 @@ expose! {
             progress: Progress<'_>,
         ) -> Result<Imported, ImportError>;
         fn has_other_download(&self, root: &Cid, out: &Path) -> Result<bool, StorageError>;
+        fn withdraw(
+            &self,
+            cid: &Cid,
+            top: &Path,
+            subpaths: &[PathBuf],
+        ) -> Result<Vec<(PathBuf, Root)>, StorageError>;
     }
 }
 

@@ -119,3 +119,42 @@ fn the_files_of_a_disk_that_is_not_mounted_have_not_been_deleted() {
     update(&teacher, &pupil, "course");
     assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
 }
+
+#[test]
+fn an_excluded_file_stays_excluded_while_its_name_only_grows() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    let cases = [
+        ("a.tex", "a.tex~", 1),
+        ("a.tex", "a-final.tex", 1),
+        ("a.tmp", "a.pdf", 3),
+        ("draft-a.pdf", "a.pdf", 3),
+    ];
+    for (number, (old, new, bytes)) in cases.into_iter().enumerate() {
+        let folder = format!("course{number}");
+        let [old_path, new_path] = [old, new].map(|it| format!("{folder}/{it}"));
+        teacher.write(&format!("{folder}/sheet"), "1");
+        teacher.write(&old_path, "22");
+        share(&teacher, &[&folder, "--exclude", old]).fine();
+        rename(teacher.path(&old_path), teacher.path(&new_path)).unwrap();
+        assert_eq!(share(&teacher, &[&folder]).json()["bytes"], bytes, "{new}");
+    }
+}
+
+#[test]
+fn the_users_version_of_an_excluded_file_is_excluded_after_a_conflict() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let _sharer = node(&pupil, &[]);
+    let first = share(&pupil, &["course", "--exclude=sheet"]).fine().json();
+    pupil.write("saved", "my answers");
+    rename(pupil.path("saved"), pupil.path("course/sheet")).unwrap();
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "course");
+    assert_eq!(pupil.read("course/sheet (your version)"), b"my answers");
+    assert_eq!(
+        share(&pupil, &["course"]).fine().json()["cid"],
+        first["cid"]
+    );
+}

@@ -197,24 +197,26 @@ impl Policy {
         node: &Node,
         out: &Path,
         tree: Tree,
-        record: Record,
+        mut record: Record,
     ) -> Result<Update, Error> {
-        if record.is_empty() && !is_vacant(out) {
-            self.reporter.info(format_args!(
-                "there is no record of an earlier download to {}: nothing in it is removed, and \
-                 each file that differs is kept beside the new one",
-                name(out)
-            ));
-        }
         let store = node.store().clone();
         let out = out.to_owned();
         let Self {
+            records,
             reporter,
             origin,
             is_unattended,
             ..
         } = self.clone();
         blocking(move || {
+            records.add_related(&mut record, &origin);
+            if record.is_empty() && !is_vacant(&out) {
+                reporter.info(format_args!(
+                    "there is no record of an earlier download to {}: nothing in it is removed, \
+                     and each file that differs is kept beside the new one",
+                    name(&out)
+                ));
+            }
             let mut meter = None;
             let progress = &mut |done, total| {
                 meter.get_or_insert_with(|| reporter.meter(Stage::Comparing, total))(done, total);

@@ -1,18 +1,37 @@
 //! [`Listing`]: what an import has in fact excluded and included. `share` reports only that, so it
 //! cannot say one thing and share another.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use peerglass_core::plain::one_line;
+use peerglass_store::disk::{Root, RootKind};
 use serde::{Deserialize, Serialize};
 
+use crate::hint::Hint;
+use crate::output_paths::is_same_path;
 use crate::report::Reporter;
 use crate::text::{count, name_some};
 
 /// The maximum number of excluded entries that are remembered.
 const MAX_EXCLUDED: usize = 1000;
+
+/// The decisions of an import on its entries, by their paths in the share.
+#[derive(Default)]
+pub(super) struct Decisions {
+    pub(super) excluded: Vec<PathBuf>,
+    excluded_folders: usize,
+    shared_names: BTreeSet<OsString>,
+    repositories: Vec<String>,
+}
+
+/// An entry that a share has left out.
+pub(super) struct Exclusion {
+    pub(super) subpath: PathBuf,
+    /// Whether a shared entry has the same name.
+    pub(super) has_namesake: bool,
+}
 
 /// The entries of a finished import that the user has to know of.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
@@ -24,45 +43,58 @@ pub(crate) struct Listing {
     pub(super) excluded: Vec<String>,
     /// The `.git` folders that are shared.
     repositories: Vec<String>,
-    /// The names of the shared entries.
-    #[serde(skip)]
-    names: BTreeSet<OsString>,
+    /// The excluded entries that other shares have, by the paths of those shares.
+    #[serde(default)]
+    elsewhere: BTreeMap<String, Vec<String>>,
 }
 
-/// An entry that a share has left out.
-pub(super) struct Exclusion {
-    pub(super) subpath: PathBuf,
-    /// Whether a shared entry has the same name.
-    pub(super) has_namesake: bool,
-}
-
-impl Listing {
-    /// Records the decision on the entry `subpath` of the share.
+impl Decisions {
     pub(super) fn note(&mut self, subpath: &Path, is_directory: bool, is_excluded: bool) {
         if is_excluded {
-            self.files += usize::from(!is_directory);
-            self.folders += usize::from(is_directory);
-            self.excluded.push(subpath.display().to_string());
-            self.excluded.truncate(MAX_EXCLUDED);
+            self.excluded_folders += usize::from(is_directory);
+            self.excluded.push(subpath.to_owned());
             return;
         }
-        self.names.extend(subpath.file_name().map(OsString::from));
+        (self.shared_names).extend(subpath.file_name().map(OsString::from));
         if is_directory && subpath.ends_with(".git/objects") {
-            self.repositories
-                .extend(subpath.parent().map(|it| it.display().to_string()));
+            self.repositories.extend(subpath.parent().map(shown));
         }
     }
 
-    /// Returns the excluded entries, and forgets the names of the others.
-    pub(super) fn take_exclusions(&mut self) -> Vec<Exclusion> {
-        let names = std::mem::take(&mut self.names);
-        let all = self.excluded.iter().map(PathBuf::from);
-        Vec::from_iter(all.map(|subpath| Exclusion {
-            has_namesake: subpath.file_name().is_some_and(|it| names.contains(it)),
-            subpath,
+    /// Returns the excluded entries that are remembered.
+    pub(super) fn exclusions(&self) -> Vec<Exclusion> {
+        let is_shared = |name| self.shared_names.contains(name);
+        let first = self.excluded.iter().take(MAX_EXCLUDED);
+        Vec::from_iter(first.map(|subpath| Exclusion {
+            subpath: subpath.clone(),
+            has_namesake: subpath.file_name().is_some_and(is_shared),
         }))
     }
 
+    /// Returns the listing of the share at `top`. `held` has the entries that other roots serve.
+    pub(super) fn into_listing(self, top: &Path, held: &[(PathBuf, Root)]) -> Listing {
+        let mut elsewhere = BTreeMap::<_, Vec<_>>::new();
+        // An earlier version has a warning of its own, and a download is not the user's file.
+        let is_other = |it: &Root| it.kind == RootKind::Shared && !is_same_path(&it.path, top);
+        for (subpath, root) in held.iter().filter(|(_, root)| is_other(root)) {
+            let entries = elsewhere.entry(shown(&root.path)).or_default();
+            let entry = shown(subpath);
+            if entries.len() < MAX_EXCLUDED && entries.last() != Some(&entry) {
+                entries.push(entry);
+            }
+        }
+        let first = self.excluded.iter().take(MAX_EXCLUDED);
+        Listing {
+            files: self.excluded.len() - self.excluded_folders,
+            folders: self.excluded_folders,
+            excluded: Vec::from_iter(first.map(|it| shown(it))),
+            repositories: self.repositories,
+            elsewhere,
+        }
+    }
+}
+
+impl Listing {
     /// Reports on the share at `path`.
     pub(super) fn report(self, path: &str, has_patterns: bool, reporter: &Reporter) {
         let path = one_line(path);
@@ -77,6 +109,14 @@ impl Listing {
                 count(self.folders as u64, "folder")
             ));
         }
+        for (share, entries) in self.elsewhere {
+            reporter.warn(format_args!(
+                "the share {} still has what is left out here ({}): `{}` ends that",
+                one_line(&share),
+                name_some(entries.iter().cloned(), entries.len()),
+                Hint::new("unshare").arg(&share)
+            ));
+        }
         if let all @ 1.. = self.repositories.len() {
             reporter.warn(format_args!(
                 "{path} is shared with its Git history ({}), which has every file that was ever \
@@ -85,4 +125,8 @@ impl Listing {
             ));
         }
     }
+}
+
+fn shown(path: &Path) -> String {
+    path.display().to_string()
 }

@@ -10,16 +10,18 @@ pub(crate) mod plan;
 mod walk;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use peerglass_node::internal::NodeExt;
-use peerglass_node::{Network, Node, Ticket};
+use peerglass_node::{Network, Node, Shared, Ticket};
+use peerglass_store::disk::Root;
+use peerglass_store::internal::DiskStoreExt;
 use peerglass_store::update::is_bin;
-use peerglass_store::{Cid, HashKind, ImportOptions, parse_cid, unixfs};
+use peerglass_store::{Cid, HashKind, ImportOptions, Why, parse_cid, unixfs};
 
 use self::excludes::{Excludes, excludes_any};
-use self::listing::{Exclusion, Listing};
+use self::listing::{Decisions, Exclusion};
 use self::outcome::{Protected, Share};
 use self::walk::walk;
 use crate::error::{Code, Error, While};
@@ -149,19 +151,19 @@ pub(crate) async fn import_share(
         service.network
     };
     let options = request.import_options(network);
-    let listing = Arc::new(Mutex::new(Listing::default()));
+    let decisions = Arc::new(Mutex::new(Decisions::default()));
     let (decide, root, noted) = (
         request.excluder(path)?,
         request.path.path(),
-        Arc::clone(&listing),
+        Arc::clone(&decisions),
     );
     let has_patterns = request.has_patterns();
     let excludes = move |entry: &Path, is_directory| {
         let is_excluded = decide(entry, is_directory);
         if has_patterns || is_directory {
             let subpath = entry.strip_prefix(&root).unwrap_or(entry);
-            let mut listing = noted.lock().unwrap_or_else(PoisonError::into_inner);
-            listing.note(subpath, is_directory, is_excluded);
+            let mut noted = noted.lock().unwrap_or_else(PoisonError::into_inner);
+            noted.note(subpath, is_directory, is_excluded);
         }
         is_excluded
     };
@@ -171,13 +173,32 @@ pub(crate) async fn import_share(
         .while_doing(sharing)?;
     let introduced = node.introduce_for(shared.ticket.cid, request.swarm);
     introduced.await.while_doing(sharing)?;
-    let mut listing = std::mem::take(&mut *listing.lock().unwrap_or_else(PoisonError::into_inner));
+    let decisions = std::mem::take(&mut *decisions.lock().unwrap_or_else(PoisonError::into_inner));
     service
-        .persist_share(shared.ticket.cid, request, listing.take_exclusions())
+        .persist_share(shared.ticket.cid, request, decisions.exclusions())
         .await;
+    let top = request.path.path();
+    let held = withdraw(node, &shared, &top, decisions.excluded.clone()).await?;
     let mut share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
-    share.listing = Some(listing);
+    share.listing = Some(decisions.into_listing(&top, &held));
     Ok((share, shared.ticket))
+}
+
+/// Stops serving the entries of `top` that are `excluded` from `shared`, or hidden. Returns those
+/// that other roots still have.
+async fn withdraw(
+    node: &Node,
+    shared: &Shared,
+    top: &Path,
+    mut excluded: Vec<PathBuf>,
+) -> Result<Vec<(PathBuf, Root)>, Error> {
+    let hidden = (shared.imported.left_out.iter()).filter(|it| it.why == Why::Hidden);
+    excluded.extend(hidden.filter_map(|it| Some(it.path.strip_prefix(top).ok()?.to_owned())));
+    if excluded.is_empty() {
+        return Ok(Vec::new());
+    }
+    let (store, cid, top) = (node.store().clone(), shared.ticket.cid, top.to_owned());
+    blocking(move || store.withdraw(&cid, &top, &excluded).while_doing(sharing)).await
 }
 
 impl Service {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use peerglass_store::internal::lasting_identity;
+use peerglass_store::update::CONFLICT_LABEL;
 
 use super::listing::Exclusion;
 use super::walk::walk;
@@ -40,8 +41,7 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, excluded: &[Exclusion])
 }
 
 /// Returns patterns for the entries of `folder` that `patterns` miss, although they were excluded at
-/// another path, or would be if their folder had not moved. A file with a new name counts as a new
-/// file, as `a.tmp` does as `a.pdf`.
+/// another path, or would be if their folder had not moved.
 pub(super) fn patterns_for_moved(
     folder: &Path,
     patterns: &[String],
@@ -67,15 +67,18 @@ pub(super) fn patterns_for_moved(
             let same = all.iter().find(|(_, it)| identity.as_ref() == Some(it));
             same.map(|(at, _)| at.clone())
         };
-        let has_moved = old_path(&entries)
-            .is_some_and(|at| is_directory || at.file_name() == entry.file_name());
+        let has_moved =
+            old_path(&entries).is_some_and(|at| is_directory || is_name_kept(&at, entry));
+        let is_set_aside = is_conflict(entry)
+            && (entries.iter())
+                .any(|(at, _)| at.parent() == entry.parent() && is_name_kept(at, entry));
         // An editor saves a file as a new one, so only its name or folder tells where it was.
         let has_its_name = (entry.file_name()).is_some_and(|it| vanished_names.contains(it));
         let has_moved_along = renames.iter().any(|(old, new)| {
             (entry.strip_prefix(new)).is_ok_and(|below| excludes(&old.join(below), is_directory))
         });
         renames.extend(old_path(&parents).map(|old| (old, entry.to_owned())));
-        let is_excluded = has_moved || has_its_name || has_moved_along;
+        let is_excluded = has_moved || is_set_aside || has_its_name || has_moved_along;
         if is_excluded {
             found.push((entry.to_owned(), is_directory));
         }
@@ -93,6 +96,20 @@ pub(super) fn patterns_for_moved(
     found.retain(|(entry, is_directory)| !is_covered(entry, *is_directory));
     new.extend(found.iter().filter_map(|(entry, _)| spelling(entry)));
     Ok(new)
+}
+
+/// Returns whether a rename has at most inserted something into a name, as a backup does. Otherwise
+/// the file counts as new, as `a.tmp` does as `a.pdf`, or `draft-a.pdf` as `a.pdf`.
+fn is_name_kept(old: &Path, new: &Path) -> bool {
+    let [old, new] = [old, new].map(|it| it.file_name().unwrap_or_default().as_encoded_bytes());
+    let start = old.iter().zip(new).take_while(|(a, b)| a == b).count();
+    new[start..].ends_with(&old[start..])
+}
+
+/// Returns whether `entry` has a name that an update gives to the user's version of a file.
+fn is_conflict(entry: &Path) -> bool {
+    let name = entry.file_name().unwrap_or_default();
+    name.to_string_lossy().contains(CONFLICT_LABEL)
 }
 
 /// Returns `pattern` for the folder `to`, if it is for the entries of the folder `from`.

@@ -41,6 +41,7 @@ pub(crate) mod record;
 mod roots;
 mod snapshot;
 pub(crate) mod sources;
+mod withdraw;
 mod writer;
 
 use std::collections::BTreeSet;

@@ -20,7 +20,7 @@ use crate::tree::{Entry, Kind, Nodes};
 use crate::{Download, Metadata, StorageError, private};
 
 /// The label added to the name of a receiver's entry that is renamed in a conflict.
-const CONFLICT_LABEL: &str = "your version";
+pub const CONFLICT_LABEL: &str = "your version";
 /// Maximum length of a suffix that counts as an extension.
 const MAX_EXTENSION: usize = 16;
 /// With more directories than this, their whole file system is flushed instead.
@@ -380,6 +380,10 @@ pub(super) fn flush_parents<'a>(
     if cfg!(unix) && parents.len() > MAX_SINGLE_FLUSHES && flush_all().doing("flush", out)? {
         return Ok(());
     }
-    let flush = |parent: &PathBuf| sync_directory(parent).doing("flush", parent);
+    let flush = |parent: &PathBuf| match sync_directory(parent) {
+        // The scan could not list it either, so its entries were left alone.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => Ok(()),
+        flushed => flushed.doing("flush", parent),
+    };
     parents.iter().try_for_each(flush)
 }

@@ -37,13 +37,14 @@ mod index;
 mod origin;
 mod plan;
 mod record;
+mod related;
 mod repositories;
 mod scan;
 mod spare;
 mod staging;
 mod undo;
 
-pub use apply::{Change, Outcome};
+pub use apply::{CONFLICT_LABEL, Change, Outcome};
 pub use expiry::expire;
 pub use origin::{Doubt, Origin};
 pub use plan::{Update, UpdateError};

@@ -112,14 +112,7 @@ impl Records {
     /// Returns the version that was last delivered to `out`, without reading the whole record.
     #[must_use]
     pub fn version(&self, out: &Path) -> Option<Cid> {
-        let file = fs::File::open(self.empty(out).file).ok()?;
-        let mut start = Vec::new();
-        file.take(BUFFER_BYTES as u64)
-            .read_to_end(&mut start)
-            .ok()?;
-        let mut fields = FieldReader::new(start.strip_prefix(HEADER)?);
-        let (_, root) = std::iter::from_fn(|| fields.next().ok()?).find(|it| it.0 == 2)?;
-        cid_from_bytes(root.bytes().ok()?).ok()
+        cid_from_bytes(&early_field(&self.empty(out).file, 2)?).ok()
     }
 
     /// Returns the nearest copy above the absolute `path` to which that entry was delivered.
@@ -161,7 +154,7 @@ impl Records {
         bins.into_values().collect()
     }
 
-    fn at(&self, out: &Path) -> Record {
+    pub(super) fn at(&self, out: &Path) -> Record {
         let read = Record::read(self.empty(out).file);
         read.unwrap_or_else(|| self.empty(out))
     }
@@ -194,8 +187,16 @@ impl Records {
     }
 
     fn all(&self) -> impl Iterator<Item = Record> {
+        self.files().filter_map(Record::read)
+    }
+
+    pub(super) fn destinations(&self) -> impl Iterator<Item = PathBuf> {
+        (self.files()).filter_map(|file| Some(path_from(&early_field(&file, 1)?)))
+    }
+
+    fn files(&self) -> impl Iterator<Item = PathBuf> {
         let files = fs::read_dir(&self.0).into_iter().flatten().flatten();
-        files.filter_map(|file| Record::read(file.path()))
+        files.map(|it| it.path())
     }
 
     fn empty(&self, out: &Path) -> Record {
@@ -491,6 +492,17 @@ impl Record {
         }
         Some(())
     }
+}
+
+/// Returns a field from the start of the record in `file`, whose checksum is not verified.
+fn early_field(file: &Path, number: u32) -> Option<Vec<u8>> {
+    let (file, mut start) = (fs::File::open(file).ok()?, Vec::new());
+    file.take(BUFFER_BYTES as u64)
+        .read_to_end(&mut start)
+        .ok()?;
+    let mut fields = FieldReader::new(start.strip_prefix(HEADER)?);
+    let (_, value) = std::iter::from_fn(|| fields.next().ok()?).find(|it| it.0 == number)?;
+    Some(value.bytes().ok()?.to_vec())
 }
 
 /// Returns a test for whether a path is one of `paths`, or below one.

@@ -1,0 +1,95 @@
+//! Shares and copies that lie inside each other, or follow each other at one path.
+
+use std::fs;
+
+use super::publishing::{publish_to, run};
+use super::{node, share};
+use crate::support::{Home, field, tree};
+
+#[test]
+fn the_ticket_of_an_ended_version_does_not_lead_to_what_is_excluded_now() {
+    for (secret, flag) in [("key/a", "--exclude=/key/"), (".key", "--no-hidden")] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        teacher.file(&format!("course/{secret}"), 20_000);
+        let (_daemon, first) = publish_to(&teacher, &pupil);
+        teacher.write("course/sheet", "the second week");
+        share(&teacher, &["course", "--publish", flag]).fine();
+        let ticket = field(&first, "ticket");
+        run(&pupil, &["get", ticket, secret, "-o", "x", "--timeout=1"]).fails(3, &[]);
+    }
+}
+
+#[test]
+fn a_share_above_or_below_that_has_an_excluded_file_is_named_and_stays_whole() {
+    let outer = ["course", "--exclude=/week/key"];
+    let inner = ["course/week", "--exclude=/key"];
+    for (first, second) in [(outer[0], inner), (inner[0], outer)] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        teacher.file("course/week/key", 20_000);
+        teacher.write("course/week/sheet", "1");
+        let _daemon = node(&teacher, &[]);
+        let whole = share(&teacher, &[first]).fine().json();
+        let warnings = share(&teacher, &second).fine().err;
+        assert!(warnings.contains(&format!("{first} still has what is left out")));
+        pupil.fetch(&whole, "copy");
+        assert!(tree(&pupil.path("copy")) == tree(&teacher.path(first)));
+        teacher.run(&["unshare", first]).fine();
+        assert!(!share(&teacher, &second).fine().err.contains("still has"));
+    }
+}
+
+#[test]
+fn a_part_of_a_copy_can_be_fetched_by_its_own_path_without_a_conflict() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/notes", "notes");
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let whole = &["--update", "-o", "course"][..];
+    let folder = &["--update", "week", "-o", "course/week"][..];
+    let file = &["--overwrite", "week/task", "-o", "course/week/"][..];
+    let steps = [folder, whole, folder, file, folder, file, whole];
+    pupil.write("course/week/notes", "mine");
+    for (number, arguments) in steps.into_iter().enumerate() {
+        teacher.write("course/week/task", "task".repeat(number + 2));
+        let shared = share(&teacher, &["course"]).fine().json();
+        run(
+            &pupil,
+            &[&["get", field(&shared, "ticket")], arguments].concat(),
+        )
+        .fine();
+        assert_eq!(
+            fs::read_dir(pupil.path("course/week"))
+                .unwrap()
+                .filter(|it| {
+                    it.as_ref()
+                        .unwrap()
+                        .file_name()
+                        .to_string_lossy()
+                        .contains("your version")
+                })
+                .count(),
+            0,
+            "step {number}"
+        );
+        assert_eq!(
+            pupil.read("course/week/task"),
+            teacher.read("course/week/task")
+        );
+        assert_eq!(pupil.read("course/week/notes"), b"mine");
+    }
+}
+
+#[test]
+fn an_update_leaves_a_part_of_another_share_alone() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    teacher.write("other/extras/song", "song");
+    let other = share(&teacher, &["other"]).fine().json();
+    let ticket = field(&other, "ticket");
+    run(&pupil, &["get", ticket, "extras", "-o", "course/extras"]).fine();
+    let ticket = field(&shared, "ticket");
+    run(&pupil, &["get", "--update", ticket, "-o", "course"]).fine();
+    assert_eq!(pupil.read("course/extras/song"), b"song");
+}

@@ -1,0 +1,71 @@
+//! Stops serving the files that a new version of a share has left out.
+//!
+//! Until a garbage collection, the ticket of a version that has ended still leads to its unchanged
+//! files. A file that the user has just excluded must not wait for that.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::PoisonError;
+
+use super::DiskStore;
+use super::index::Op;
+use super::record::{Root, RootKind};
+use crate::{Cid, StorageError, export};
+
+impl DiskStore {
+    /// Removes from the index what is at or below the `subpaths` that the share `cid` of `top`
+    /// lacks. Returns those that another root still has, each with that root.
+    pub(crate) fn withdraw(
+        &self,
+        cid: &Cid,
+        top: &Path,
+        subpaths: &[PathBuf],
+    ) -> Result<Vec<(PathBuf, Root)>, StorageError> {
+        let (held, mut ops) = self.plan_withdrawal(cid, top, subpaths)?;
+        if !ops.is_empty() {
+            // An import that is running has records, but no root yet.
+            let _imports = (self.inner.gc_lock.write()).unwrap_or_else(PoisonError::into_inner);
+            ops = self.plan_withdrawal(cid, top, subpaths)?.1;
+            self.commit(ops)?;
+        }
+        Ok(held)
+    }
+
+    fn plan_withdrawal(
+        &self,
+        cid: &Cid,
+        top: &Path,
+        subpaths: &[PathBuf],
+    ) -> Result<(Vec<(PathBuf, Root)>, Vec<Op>), StorageError> {
+        let resolved = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
+        let mut others = self.roots()?;
+        others.retain(|it| it.kind != RootKind::Pinned && (it.cid != *cid || it.path != top));
+        let others = Vec::from_iter(others.iter().map(|it| (resolved(&it.path), it)));
+        let (mut held, mut withdrawn) = (Vec::new(), BTreeSet::new());
+        let canonical = resolved(top);
+        for subpath in subpaths {
+            let entry = canonical.join(subpath);
+            let holders = others
+                .iter()
+                .filter(|(at, it)| self.has_entry(it, at, &entry));
+            let before = held.len();
+            held.extend(holders.map(|(_, root)| (subpath.clone(), (*root).clone())));
+            if held.len() == before {
+                withdrawn.insert(top.join(subpath));
+            }
+        }
+        let is_withdrawn = |path: &Path| path.ancestors().any(|up| withdrawn.contains(up));
+        let files = self.inner.index.files_at(&is_withdrawn)?.into_iter();
+        Ok((held, files.map(|(id, _)| Op::RemoveFile(id)).collect()))
+    }
+
+    /// Returns whether `root`, which is at `path`, has `entry` or a part of it.
+    fn has_entry(&self, root: &Root, path: &Path, entry: &Path) -> bool {
+        let Ok(inside) = entry.strip_prefix(path) else {
+            return path.starts_with(entry);
+        };
+        let mut names = inside.iter().map(|name| name.to_string_lossy());
+        let find = |directory, name: &str| export::resolve(self, &directory, name);
+        names.try_fold(root.cid, |up, name| find(up, &name)).is_ok()
+    }
+}
