@@ -269,16 +269,13 @@ def _at_most(faults: int) -> str:
 def _story(finding: Finding) -> list[str]:
     """Returns the violation, its events, and how the run goes on."""
     lines, last = [finding.says, *finding.lines], len(finding.path)
-    if finding.cycle is not None:
-        lines.append(f"     livelock events {finding.cycle + 1} to {last} repeat for ever")
-    elif (stall := finding.stall) is not None and stall < last:
-        lines.append(
-            f"     livelock events {stall + 1} to {last} make no progress, nor do later ones"
-        )
+    loop = finding.stall if finding.cycle is None else finding.cycle
+    if loop is not None and loop < last:
+        how = "make no progress, nor do later ones" if finding.cycle is None else "repeat for ever"
+        lines.append(f"     livelock events {loop + 1} to {last} {how}")
     changes = [act for _, act in finding.global_events if act["what"] != "wait"]
     if changes and changes[-1].get("lasting"):
         lines.append(f"     lasting  all messages {links(changes[-1])} are lost for ever")
-        lines.append(
-            "              if progress needs every peer, use `healing-partition` in `kinds`"
-        )
+        remedy = "if progress needs every peer, use `healing-partition` in `kinds`"
+        lines.append(f"              {remedy}")
     return lines

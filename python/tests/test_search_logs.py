@@ -6,9 +6,11 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from pathlib import Path
 from types import ModuleType
 
+import peerglass as pg
 import pytest
 from generated import seeds
 from sizes import sized
@@ -17,22 +19,29 @@ from test_search_styles import ELECTION, SCENARIO, STYLES, imported
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
 
 USES = """
-import time
+import functools, time
 import peerglass as pg
 LOG, SEEN, CALLS, OTHER = [0], {{0: 0}}, {{0: print}}, []
 
 class Journal:
     def info(self, value): self.value = getattr(self, "value", ()), value
-    write = add = update = info
+    write = add = update = join = info
     def open(self): return self
     def beat(self, time): BEATS.append(time)
 
-BEATS, JOURNAL = [], Journal()
+class Audit:
+    def first(self): return LOG[0]
+    def is_late(self): return time.time() > 0
+
+BEATS, JOURNAL, AUDIT = [], Journal(), Audit()
+TABLE, COUNT, NODES = {{"first": lambda: LOG[0]}}, LOG.count, {{0: JOURNAL}}
+cached = functools.cache(lambda: LOG[0])
 
 library = {{"__name__": "library", "LOG": LOG}}
 exec("def read(clock): return clock()\\ndef first(): return LOG[0]", library)
 exec("TIMES = []\\ndef record(time): TIMES.append(time)", library)
-read, first, record = library["read"], library["first"], library["record"]
+exec("def tick(clock): global NOW; NOW = clock()", library)
+read, first, record, tick = (library[it] for it in ("read", "first", "record", "tick"))
 
 class Uses(pg.Protocol):
     def error(self, value): self.value = value
@@ -41,8 +50,11 @@ class Uses(pg.Protocol):
     def keep(self, ctx): self.is_late = ctx > 0
     def gauge(self, level, reason): self.is_late = level > 0; print(reason)
     def persist(self, time): wal = JOURNAL.open(); wal.write(time)
+    def join(self, time): self.is_late = time > 0
+    def alarm(self, level, reason): print(reason); self.error(level > 0)
+    def save(self, time): open("file", "w").close(); wal = JOURNAL.open(); wal.write(time)
     def chosen(self): return self.keep
-    def note(self, value): LOG = self.times = []; LOG.append(value > 0)
+    def note(self, value): BEATS = self.times = []; BEATS.append(value)
     def echo(self, value): print(value); return value
     taken = property(lambda self: self.free.pop())
     def renew(self, cx):
@@ -117,6 +129,25 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("time.time", "self.persist(time.time())"),
         ("time.time", "self.times = []; self.times.append(time.time() > 0)"),
         ("time.time", "print(1); self.is_late = time.time() > 0"),
+        ("time.time", "self.alarm(time.time(), 'full')"),
+        ("time.time", "self.save(time.time())"),
+        ("time.time", "print(self.join(time.time()))"),
+        ("time.time", "print(NODES[0].join(time.time()))"),
+        ("time.time", "ctx = Journal(); ctx.step = self.join; ctx.step(time.time())"),
+        (
+            "time.time",
+            "self.two = [[1], [2]]; it = self.two[int(time.time()) % 2]; print(it.pop())",
+        ),
+        ("time.time", "self.days = days = []; days += [time.time() // 86400]"),
+        ("time.time", "day = time.time() // 86400; self.days = days = {}; days[day] = 1"),
+        ("time.time", "print(tick(time.time))"),
+        ("time.time", "self.is_late = AUDIT.is_late()"),
+        ("LOG", "self.first = AUDIT.first()"),
+        ("LOG", "self.first = TABLE['first']()"),
+        ("LOG", "self.first = cached()"),
+        ("COUNT", "self.zeros = COUNT(0)"),
+        ("CALLS", "result = CALLS[0]()"),
+        ("NODES", "NODES[len(NODES)] = JOURNAL; print(NODES[0].info(1))"),
     ],
 )
 def test_what_a_handler_reads_is_no_log(
@@ -124,6 +155,12 @@ def test_what_a_handler_reads_is_no_log(
 ) -> None:
     gaps = imported(USES.format(statement), tmp_path / "src", monkeypatch).lab.check(0).gaps
     assert re.search(rf"[`(]{name}[`)]", str(gaps)) and "`OTHER`" not in str(gaps), gaps
+
+
+def test_without_such_a_statement_they_are_logs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert not gaps_of("check", USES.format("pass"), tmp_path, monkeypatch)
 
 
 READERS = """
@@ -144,6 +181,7 @@ class Audit:
         ("from election import count", "count()", True),
         ("from election import Audit; audit = Audit()", "audit.count()", True),
         ("", "from election import count; count()", True),
+        ("import election\ndef count(of): of.count()", "election.LIMIT, count(election)", True),
         ("import election", "election.LIMIT", False),
     ],
 )
@@ -180,11 +218,13 @@ lab = pg.Scenario(Collects, peers=6, invariants=[lambda it: not it.peers[0].stat
 
 @pytest.mark.parametrize("seed", seeds(range(sized(2, 40))))
 @pytest.mark.parametrize("name", ["acks", "store.acks"])
+@pytest.mark.parametrize("key", ["invariants", "at_rest"])
 def test_a_variable_is_a_gap_even_if_it_changes_back_or_is_of_another_module(
-    name: str, seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    key: str, name: str, seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     imported("acks, count, received = [], [], 0", tmp_path / "lib", monkeypatch, "store")
-    lab = imported(OUTSIDE.format(name), tmp_path / "src", monkeypatch).lab
+    source = OUTSIDE.format(name).replace("invariants=", f"{key}=")
+    lab = imported(source, tmp_path / "src", monkeypatch).lab
     found = lab.hunt(runs=3, seed=seed, kinds=[]) if seed else lab.check(0)
     assert found.broken or re.findall("`([^`]*)` changed", str(found.gaps)) == [name], found
 
@@ -219,3 +259,81 @@ def test_a_wrapper_may_replace_the_clock_of_a_library(
     library = "now = float\ndef is_late(): return now() > 10**6"
     imported(library, tmp_path / "lib", monkeypatch, "library")
     assert not imported(WRAPPER, tmp_path / "src", monkeypatch).lab.hunt(runs=20, kinds=[])
+
+
+HIDDEN = """
+import functools, itertools
+import peerglass as pg
+{head}
+
+class Draws(pg.Protocol):
+    def on_command(self, command, cx):
+        {statement}
+
+lab = pg.Scenario(Draws, peers=1, asks=[pg.ask(0, 0)])
+"""
+IDS = "iter(range(10**9))"
+
+
+@pytest.mark.parametrize("method", ["check", "hunt"])
+@pytest.mark.parametrize(
+    ("head", "draw"),
+    [
+        ("ids = itertools.count()", "next(ids)"),
+        ("ids = (it for it in range(10**9))", "next(ids)"),
+        ("ids = itertools.cycle(range(10**6))", "next(ids)"),
+        ("ids = itertools.count().__next__", "ids()"),
+        (f"ids = functools.partial(next, {IDS})", "ids()"),
+        (f"ids = {{0: {IDS}}}", "next(ids[0])"),
+        (f"def ids(it={IDS}): return next(it)", "ids()"),
+        ("def ids(): ids.last += 1; return ids.last\nids.last = 0", "ids()"),
+        (f"class Ids: __slots__ = ('all',)\nids = Ids(); ids.all = {IDS}", "next(ids.all)"),
+    ],
+)
+def test_a_counter_is_a_gap_even_if_its_repr_hides_it(
+    head: str, draw: str, method: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = HIDDEN.format(head=head, statement=f"self.is_wrong = {draw} == 500_000")
+    assert re.search(r"`ids[\w.]*` changed", gaps_of(method, source, tmp_path, monkeypatch))
+
+
+@pytest.mark.parametrize("method", ["check", "hunt"])
+@pytest.mark.parametrize(
+    "head", ["class Last: __slots__ = ('cx',)\nlast = Last()", "def last(): pass"]
+)
+def test_an_earlier_cx_in_a_global_is_a_gap(
+    head: str, method: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    statement = (
+        "last.cx = cx; cx.wake_in(1)\n    def on_timer(self, timer, cx): self.at = last.cx.now"
+    )
+    source = HIDDEN.format(head=head, statement=statement)
+    assert re.search(r"`last[\w.]*` changed", gaps_of(method, source, tmp_path, monkeypatch))
+
+
+@pytest.mark.parametrize("method", ["check", "hunt"])
+def test_a_log_may_hold_objects_of_a_class_that_no_handler_names(
+    method: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    head = "LOG = []\n@pg.message\nclass Put: key: int"
+    source = HIDDEN.format(head=head, statement="LOG.append(command)")
+    source = source.replace("ask(0, 0)", "ask(0, Put(1))")
+    assert not gaps_of(method, source, tmp_path, monkeypatch)
+
+
+def test_the_gap_of_a_counter_names_a_form_that_is_none() -> None:
+    calls, counts = 0, Counter[str]()
+
+    class Counts(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            nonlocal calls
+            calls += 1
+            counts["calls"] += 1
+
+    (gap,) = pg.Scenario(Counts, peers=1).check(0).gaps
+    assert gap.startswith("`calls` changed") and "a `Counter`" in gap
+
+
+def gaps_of(method: str, source: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    lab = imported(source, folder / "src", monkeypatch).lab
+    return " ".join((lab.check(0) if method == "check" else lab.hunt(runs=20, kinds=[])).gaps)

@@ -91,8 +91,8 @@ def stored(place: str, setup: str = "pass", **rest: str) -> Style:
     return Style(f"{setup}; {place} = None", f"{place} is None", f"{place} = sender", **rest)
 
 
-def logged(call: str, head: str = "") -> Style:
-    return Style(vote=f"self.vote = sender; {call}", head=head)
+def logged(call: str, head: str = "", gaps: str = "") -> Style:
+    return Style(vote=f"self.vote = sender; {call}", head=head, gaps=gaps)
 
 
 FILE = "pathlib.Path(f'vote-{cx.me}')"
@@ -140,6 +140,7 @@ STYLES = {
     "print": logged("print(sender)"),
     "log file": logged(f"log = {FILE}.open('a'); print(sender, file=log); log.close()"),
     "log in a list": logged("LOG.append(sender)", head="LOG = []"),
+    "alias of append": logged("log(sender)", head="LOG = []; log = LOG.append"),
     "log for each peer": logged("LOG.setdefault(cx.me, []).extend([sender])", head="LOG = {}"),
     "last entry": logged("LAST[cx.me] = sender; print(LAST)", head="LAST = {}"),
     "print with the time": logged("print(f'{time.time():.3f}', sender)", head="import time"),
@@ -152,7 +153,7 @@ STYLES = {
     "padded time": logged(
         "print(str(cx.now).rjust(8), time.strftime('%X', time.gmtime()))", CLOCKS
     ),
-    "logger in a property": logged("self.log.info('%s', cx.now)")._replace(
+    "logger in a property": logged("self.log.info('%s', cx.now)", gaps="check")._replace(
         member="log = property(lambda self: logging.getLogger('election'))"
     ),
     "time for a helper": logged("debug(f'{cx.now:.1f}', sender)", head=DEBUG),
@@ -168,14 +169,24 @@ STYLES = {
     ),
     "statistics in a dict": logged("VOTES[sender] = VOTES.get(sender, 0) + 1", head="VOTES = {}"),
     "helper with a level": logged(
-        "log(1, cx.now)", head="def log(level, line):\n if level > 0: print(line)"
+        "log(1, cx.now)", head="def log(level, line):\n if level > 0: print(line)", gaps="check"
     ),
     "helper with a file": logged(
-        "log(cx.now)", head="def log(line):\n with open('log', 'a') as it: it.write(f'{line}')"
+        "log(cx.now)",
+        head="def log(line):\n with open('log', 'a') as it: it.write(f'{line}')",
+        gaps="check",
     ),
     "helper with a list": logged("log(cx.now)", head="LOG = []\ndef log(line): LOG.append(line)"),
     "helper with a context": logged(
-        "log(cx, cx.now)", head="def log(ctx, line): ctx.step('note', says=line)"
+        "log(cx, cx.now)", head="def log(ctx, line): ctx.step('note', says=line)", gaps="check"
+    ),
+    "helper that formats": logged("print(at(cx.now))", head="def at(time): return f'{time:.2f}'"),
+    "helper that passes a level on": logged(
+        "log(20, cx.now)", head="def log(level, line): logging.log(level, '%s', line)"
+    ),
+    "helper with a clock and a file": logged(
+        "log(message)",
+        f"{CLOCKS}\ndef log(line):\n with open('log', 'a') as it:\n  it.write(stamp() + line)",
     ),
     "value beside an enum": Style(
         "self.vote, self.role = Ballot(0), Role.VOTER",

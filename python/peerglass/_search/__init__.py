@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import difflib
 import math
-import operator
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from time import monotonic
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from peerglass import _native
+from peerglass import _guesses, _native
 from peerglass._interrupt import StickyInterrupt
 from peerglass._native import PeerglassError
 from peerglass._scenario import arguments
@@ -26,6 +24,8 @@ FAULTS, SIMULATED_FAULTS = map(tuple, _native.fault_kinds())
 CHECKED_FAULTS = ("lost", "copied", "crash", "early")
 HUNTED_FAULTS = (*CHECKED_FAULTS, "partition")
 """The kinds that `check` and the hunts inject by default."""
+
+Keys = Mapping[str, Any]
 
 
 @dataclass
@@ -56,7 +56,7 @@ class Request:
     markers: Sequence[int] = ()
     replays: bool | None = None
     reset: Callable[[], object] | None = None
-    isolate: Callable[[], Callable[[], None]] | None = None
+    isolate: Callable[[bool], Callable[[], None]] | None = None
     fifo: bool = False
     permanent_crashes: bool = False
     is_max_min: bool = False
@@ -69,9 +69,7 @@ class Request:
     """Grows while any search of this process advances, even without calling Python code."""
 
     @contextmanager
-    def running(
-        self, model: Mapping[str, bool], progress: Progress | bool | None
-    ) -> Iterator[None]:
+    def running(self, model: Keys, progress: Progress | bool | None) -> Iterator[None]:
         """Starts the clock, shows the progress, and lets Ctrl-C end the search."""
         self.fifo, self._start = model.get("fifo", False), monotonic()
         self.permanent_crashes = model.get("permanent_crashes", False)
@@ -111,8 +109,7 @@ class Request:
 def kinds(chosen: Sequence[str], known: Sequence[str]) -> list[str]:
     """Returns the kinds of faults, in the order of `known`."""
     for unknown in sorted(str(it) for it in chosen if it not in known):
-        near = difflib.get_close_matches(unknown, known, 1)
-        hint = f"did you mean `{near[0]}`?" if near else f"choose from {', '.join(known)}"
+        hint = _guesses.nearest(unknown, known) or f"choose from {', '.join(known)}"
         if unknown in SIMULATED_FAULTS:
             hint = "only a hunt of a built-in protocol injects it"
         raise PeerglassError(f"unknown fault kind `{unknown}`: {hint}")
@@ -121,7 +118,7 @@ def kinds(chosen: Sequence[str], known: Sequence[str]) -> list[str]:
 
 def count(name: str, value: Any, least: int, bits: int = 32) -> int:
     """Returns an argument that must be a whole number."""
-    number = operator.index(value) if hasattr(value, "__index__") else -1
+    number = value.__index__() if hasattr(value, "__index__") else -1
     if not least <= number < 2**bits:
         raise PeerglassError(f"`{name}` is {value!r}: pass a whole number from {least}")
     return number

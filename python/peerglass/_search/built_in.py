@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import tomllib
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from itertools import zip_longest
 from typing import Any
 
@@ -21,7 +21,7 @@ from peerglass._search.case import Case
 from peerglass._search.counterexample import misfit
 from peerglass._search.invariants import Watch, name_of, resetting
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
-from peerglass.protocol import Event, SeenPeer, World
+from peerglass.protocol import Event, Invariant, SeenPeer, World
 
 Entries = list[tuple[str, dict[str, Any]]]
 """State records or events, each with its name and fields."""
@@ -32,9 +32,7 @@ Described = list[tuple[bool, list[tuple[str, int]]]]
 class _Judge:
     """What the engine calls in each state (`crates/py/src/check/external.rs`)."""
 
-    def __init__(
-        self, invariants: Sequence[Any], goal: Callable[[World], object] | None = None
-    ) -> None:
+    def __init__(self, invariants: Sequence[Invariant], goal: Invariant | None = None) -> None:
         self._invariants, self._goal = list(invariants), goal
         self.if_needed = self if invariants or goal else None
         self.gaps: set[str] = set()
@@ -68,14 +66,13 @@ def _seen(number: int, is_up: bool, fields: Entries, events: Entries) -> SeenPee
 def search(scenario: Resolved, request: Request) -> Result:
     """Model-checks a built-in protocol, or hunts one that has no Python invariants."""
     watch = Watch([goal := None if request.reach else request.goal])
-    judge, file = _Judge(watch.observing(scenario.invariants), goal), scenario.file
-    text, reach = scenario.to_toml(), request.reach
+    judge = _Judge(scenario.invariants and watch.observing(scenario.invariants), goal)
+    text, file, reach = scenario.to_toml(), scenario.file, request.reach
     answer = _native.search_built_in(text, file, request, reach, judge.if_needed)
     result = _result(scenario, request, answer | ({"invariants": []} if reach else {}), judge)
     if result.finding and result.finding.says in judge.findings:
-        fresh, undo = _Judge(scenario.invariants, goal), watch.isolate()
-        _native.follow_order(answer["case"], file, fresh)
-        undo()
+        with watch.isolate():
+            _native.follow_order(answer["case"], file, fresh := _Judge(scenario.invariants, goal))
         if not fresh.findings:
             result.finding, result.suspect = None, result.finding.says
     if not watch.finds_memories(result) and result.suspect:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -13,7 +12,7 @@ from peerglass._global_rngs import SearchRngs
 from peerglass._outcome import Setup
 from peerglass._scenario import arguments
 from peerglass._scenario.resolved import Resolved
-from peerglass._search import Request, counterexample, probes, workloads
+from peerglass._search import Keys, Request, counterexample, probes, workloads
 from peerglass._search.invariants import Traces, Watch, name_of
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass._search.story import in_lines
@@ -31,8 +30,6 @@ _UNLIKE_COPIES = (
 LACKS_COPIES = "_peerglass_lacks_copies"
 """The attribute that is true for an exception about a state that cannot be copied."""
 
-Keys = Mapping[str, Any]
-
 
 def search(
     scenario: Resolved, request: Request, protocol: Setup, keys: Keys, model: Keys
@@ -40,7 +37,8 @@ def search(
     commands = workloads.plan(scenario, request, protocol.commands)
     watch = Watch([request.goal], protocol.classes)
     _complete(request, scenario, protocol, keys)
-    always, at_rest = watch.observing(protocol.invariants), watch.observing(protocol.at_rest)
+    always = watch.observing(protocol.invariants)
+    at_rest = protocol.at_rest and watch.observing(protocol.at_rest)
     protocol = protocol._replace(commands=commands, invariants=always, at_rest=at_rest)
     try:
         with Traces(protocol.classes).noted():
@@ -83,8 +81,9 @@ def _complete(request: Request, scenario: Resolved, protocol: Setup, keys: Keys)
 
 def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Watch) -> Result:
     """Searches, and starts over with fewer shortcuts while fresh peers contradict the result."""
-    request, is_check = replace(request, isolate=watch.isolate), request.method == "check"
-    gaps, runs, readers = list[str](), 0, [it.invariant for it in watch.watched]
+    request = replace(request, isolate=lambda with_handlers: watch.isolate(with_handlers).close)
+    gaps, runs, is_check = list[str](), 0, request.method == "check"
+    readers = [it.invariant for it in watch.watched]
     finished: Result | None = None
     is_flaky = False  # A nondeterministic handler has caused a violation that did not recur.
     while not (result := _attempt(scenario, request, protocol)).interrupt:
@@ -123,8 +122,6 @@ def _attempt(scenario: Resolved, request: Request, protocol: Setup) -> Result:
         answer = _native.search(protocol, peers, asks, searching, Path(holder.name))
     if "says" in answer:
         answer["run"] = Run(Path(holder.name), _holder=holder)
-    else:
-        holder.cleanup()
     if (error := answer.get("raised")) is not None:
         if not isinstance(error, Exception):  # Ctrl-C
             raise error

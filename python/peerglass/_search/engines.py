@@ -5,13 +5,12 @@ from __future__ import annotations
 import json
 import sys
 import tomllib
-from collections.abc import Mapping
 from pathlib import Path
 
 from peerglass import _native
 from peerglass._global_rngs import SearchRngs
 from peerglass._scenario.resolved import WITHOUT_ASSERTS, Resolved
-from peerglass._search import Request, built_in, case, classes, simulated
+from peerglass._search import Keys, Request, built_in, case, classes, simulated
 from peerglass._search.counterexample import Counterexample, read
 from peerglass._search.invariants import name_of
 from peerglass._search.result import Result
@@ -22,10 +21,7 @@ _DEFAULT_DURATION = "30 s"
 
 
 def run(
-    scenario: Resolved,
-    request: Request,
-    model: Mapping[str, bool],
-    progress: Progress | bool | None,
+    scenario: Resolved, request: Request, model: Keys, progress: Progress | bool | None
 ) -> Result:
     """Makes a search. `model` overrides the scenario's."""
     request.has_duration, request.rngs = "duration" in scenario.keys, SearchRngs(())

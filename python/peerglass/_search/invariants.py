@@ -11,15 +11,12 @@ search can go back to the values from before.
 from __future__ import annotations
 
 import functools
-import gc
-import inspect
 import sys
-from abc import ABCMeta
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import count
-from types import FunctionType, MemberDescriptorType, MethodType, ModuleType, SimpleNamespace
+from types import FunctionType, MemberDescriptorType
 from typing import Any, NamedTuple
 
 from peerglass._native import PeerglassError, judge_world
@@ -36,8 +33,6 @@ _KEPT_WORLDS = 100
 """An invariant's variables may change back, so they are compared in each of these first worlds."""
 _SAMPLED_WORLDS = (0, 4, 9, 20, 41, 84)
 """The handlers' variables are compared only in these."""
-_PLAIN_METACLASSES = (type, ABCMeta)
-"""The grader's stand-ins have another, and fetch their attributes from another process."""
 _MEMORY = (
     "the invariant `{}` remembers earlier states, and the model checker visits each only once: "
     "use `hunt`, or emit events and state it with `peer.events`"
@@ -127,9 +122,8 @@ class _Variables:
 
     def have_changed(self) -> bool:
         """Returns whether this call or an earlier one has seen other than their initial values."""
-        self._has_changed = self._has_changed or any(
-            not _is_same(place.read(), old) for place, old in self.initial
-        )
+        changes = (not _is_same(place.read(), old) for place, old in self.initial)
+        self._has_changed = self._has_changed or any(changes)
         return self._has_changed
 
     def observe(self, world: World) -> None:
@@ -138,25 +132,26 @@ class _Variables:
             self.worlds.append(world)
             self.has_excused = self.has_excused or (self.have_changed() and self._fails([world]))
 
-    def depend_on_order(self) -> bool:
-        return self._fails(it for world in reversed(self.worlds) for it in (self.worlds[0], world))
+    def are_memory(self, result: Result) -> bool:
+        # Without copies, the peers of the observed worlds have changed since.
+        reordered = (it for world in reversed(self.worlds) for it in (self.worlds[0], world))
+        return self.has_excused or (not result.replays and self._fails(reordered))
 
     def _fails(self, worlds: Iterable[World]) -> bool:
-        undo = _set_aside([self])
         try:
-            return any(judge_world([self.invariant], world)[0] is not None for world in worlds)
+            with _set_aside([self]):
+                return any(judge_world([self.invariant], it)[0] is not None for it in worlds)
         except Exception as why:
             # The search has skipped one that reads what its worlds lack, such as `world.history`.
             return not isinstance(why, PeerglassError)
-        finally:
-            undo()
 
 
-def _set_aside(watched: Sequence[_Variables]) -> Callable[[], None]:
-    """Gives variables their initial values, and returns the function that undoes this."""
-    present = [(place, place.read()) for it in watched for place, _ in it.initial]
-    _write(pair for it in watched for pair in it.initial)
-    return lambda: _write(present)
+def _set_aside(watched: Sequence[_Variables]) -> ExitStack:
+    """Gives variables their initial values, until the returned context is closed."""
+    initial, undo = [pair for it in watched for pair in it.initial], ExitStack()
+    undo.callback(_write, [(place, place.read()) for place, _ in initial])
+    _write(initial)
+    return undo
 
 
 def _has_blank(contents: Contents) -> bool:
@@ -194,20 +189,18 @@ class Watch:
             for variables in () if self._is_isolated else own:
                 variables.observe(world)
 
-        return [*invariants, observer] if own else []
+        return [*invariants, observer]
 
-    def isolate(self, with_handlers: bool = False) -> Callable[[], None]:
-        """Lets the invariants see a run as their first, until the returned function is called."""
+    def isolate(self, with_handlers: bool = False) -> ExitStack:
+        """Lets the invariants see a run as their first, until the returned context is closed."""
         undo, self._is_isolated = _set_aside(self.watched + self._shared * with_handlers), True
-        return lambda: undo() or setattr(self, "_is_isolated", False)
+        undo.callback(setattr, self, "_is_isolated", False)
+        return undo
 
     def finds_memories(self, result: Result) -> bool:
         """Returns whether the search with this `result` has shown new ones. A check gets gaps."""
         changed = [it for it in self.watched if it not in self.memories and it.have_changed()]
-        # Without copies, the peers of the observed worlds have changed since.
-        new = [
-            it for it in changed if it.has_excused or (not result.replays and it.depend_on_order())
-        ]
+        new = [it for it in changed if it.are_memory(result)]
         if result.suspect:
             new = new or [it for it in changed if it.name == result.suspect] or changed
         if result.suspect or result.difference:  # A void accusation must leave no `Findings`.
@@ -266,7 +259,7 @@ def _places(invariant: Any, most: int) -> Iterator[Place]:
         elif len(seen) < most and id(value) not in seen and type(value) not in _ATOMS:
             seen.add(id(value))
             place = _contents(value)
-            values += [place] if place else [*_slots(value), *_parts(value)]
+            values += [place] if place else [*_slots(value), *probes.parts(value, is_users_module)]
 
 
 def _item(table: dict[str, Any], name: str) -> Place:
@@ -304,7 +297,7 @@ def _contents(value: Any) -> Place | None:
 
     def refill(items: Any) -> None:
         value.clear()
-        (value.extend if isinstance(value, list | deque) else value.update)(items)
+        (value.update if isinstance(value, dict | set) else value.extend)(items)
 
     place = functools.partial(Place, (id(value), ""))
     if isinstance(value, dict):
@@ -313,17 +306,15 @@ def _contents(value: Any) -> Place | None:
             lambda: [it for pair in list(value.items()) for it in pair],
             lambda old: refill(dict(pairs(old))),
         )
-    if isinstance(value, list | deque | set):
+    if isinstance(value, list | deque | set | bytearray):
         return place(lambda: [*value], refill, isinstance(value, Findings))
-    if isinstance(value, bytearray):
-        return place(lambda: [bytes(value)], lambda old: value.__setitem__(slice(None), old[0]))
     numpy = sys.modules.get("numpy")
     if numpy and type(value) is numpy.ndarray and not value.dtype.hasobject:
         return place(
             lambda: [value.tobytes()],
             lambda old: setattr(value, "flat", numpy.frombuffer(old[0], value.dtype)),
         )
-    if type(value) in _PLAIN_METACLASSES and is_users_module(value.__module__):
+    if type(value) in probes.PLAIN_METACLASSES and is_users_module(value.__module__):
         return place(
             lambda: [it for pair in vars(value).items() if pair[0][:2] != "__" for it in pair],
             lambda old: [setattr(value, name, it) for name, it in pairs(old)],
@@ -331,23 +322,10 @@ def _contents(value: Any) -> Place | None:
     return None
 
 
-def _parts(value: Any) -> list[Any]:
-    """Returns the values inside one that is no place itself."""
-    if isinstance(value, tuple | functools.partial | MethodType):
-        return gc.get_referents(value)
-    owner = value if isinstance(value, FunctionType) else type(value)
-    is_plain = type(type(value)) in _PLAIN_METACLASSES and not isinstance(value, type | ModuleType)
-    if isinstance(value, SimpleNamespace) or (is_plain and is_users_module(owner.__module__)):
-        return [getattr(value, "__dict__", None)]
-    return []
-
-
 def _functions(invariant: Any) -> list[FunctionType]:
     """Returns the code of a user's invariant or class, and what it calls in its module."""
     while isinstance(invariant, functools.partial):
         invariant = invariant.func
-    bases = invariant.__mro__ if type(invariant) in _PLAIN_METACLASSES else ()
-    code = invariant if inspect.isroutine(invariant) else type(invariant).__call__
-    first = bases or [probes.function_of(code)]
-    own = [it for it in first if isinstance(it, probes.Owner) and is_users_module(it.__module__)]
+    code = (it for it in probes.code_in(invariant, set()) if is_users_module(it.__module__))
+    own = [it for it in code if type(it) in (FunctionType, *probes.PLAIN_METACLASSES)]
     return [it for it in probes.used_by(own) if isinstance(it, FunctionType)]

@@ -11,19 +11,19 @@ import functools
 import gc
 import pickle
 import random
-import re
 import sys
-from collections.abc import Iterator, Sequence
+from abc import ABCMeta
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
-from itertools import groupby, pairwise, product
+from itertools import count, groupby, islice, pairwise, product
 from operator import eq
-from types import BuiltinMethodType, CodeType, FunctionType, MethodType, ModuleType
+from types import CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 from weakref import WeakKeyDictionary
 
 from peerglass._native import Context
 from peerglass._scenario.unreached import codes_of
-from peerglass._search.logs import is_log, steps_of
+from peerglass._search.logs import WRITERS, is_log, steps_of
 from peerglass._search.result import Result
 from peerglass._search.system_inputs import Owner, watching
 from peerglass._world.frames import is_users_module
@@ -32,7 +32,13 @@ from peerglass.protocol import Protocol
 _CHANNEL = "__peerglass_channel__"
 """The attribute of the grader's stand-in for a class, whose code is in the solution's process."""
 _CACHE, _TESTS = type(functools.cache(len)), ("IS_OP", "COMPARE_OP", "CONTAINS_OP")
-_LOADS = ("LOAD_ATTR", "LOAD_METHOD")
+_CODE, _LOADS = Owner | ModuleType, ("LOAD_ATTR", "LOAD_METHOD")
+_MAX_HELD, _MAX_REACHED, _VERSIONS = 200, 50_000, count()
+_REFLECTION = {"globals", "eval", "exec", "import_module", "__import__", "modules"}
+"""Code with these names can read any variable."""
+_HOLDERS = (tuple, list, dict, property, functools.partial, MethodType, type(len), type([].__len__))
+PLAIN_METACLASSES = (type, ABCMeta)
+"""The grader's stand-ins have another, and fetch their attributes from another process."""
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
 """What searches have changed, by a protocol's first method. A full set changes no further."""
 
@@ -56,11 +62,9 @@ class ReversedSet(set[Any]):
 
 def known_refusal(peer: Protocol, attribute: Any) -> str | None:
     """Returns what the checker cannot copy in an attribute, with a remedy, in the usual cases."""
-    pending, seen = [attribute], set()
-    for value in pending:
-        if id(value) in seen or callable(value) or isinstance(value, ModuleType):
-            continue
-        seen.add(id(value))
+    code = Callable | ModuleType
+    held = reachable([attribute], lambda it: [] if isinstance(it, code) else gc.get_referents(it))
+    for value in held:
         cannot = "which the checker cannot copy"
         if isinstance(value, Context):
             return f"a `cx`, {cannot}: pass `cx` to methods as an argument, and do not store it"
@@ -73,7 +77,6 @@ def known_refusal(peer: Protocol, attribute: Any) -> str | None:
         name = type(value).__name__
         if name == "SimpleQueue" or (name.endswith("Queue") and hasattr(value, "mutex")):
             return f"a {name}, {cannot}: use a list with `heapq`, or a `collections.deque`"
-        pending += gc.get_referents(value)
     return None
 
 
@@ -82,13 +85,9 @@ def shared_state(protocols: Classes) -> Snapshot:
 
     These are class attributes, globals, closures and defaults, also of the code in `used_by`.
     """
-    modules, snapshot = {of.__module__ for of in _own_classes(protocols)}, Snapshot()
-    for name, value in _all_variables(protocols).items():
-        if not isinstance(value, type | FunctionType | ModuleType):
-            # The attributes of a library's objects, such as loggers, are its caches.
-            attributes = type(value).__module__ in modules and getattr(value, "__dict__", None)
-            snapshot[name] = repr((value, attributes, _hidden_state(value)))
-    return snapshot
+    modules = {of.__module__ for of in _own_classes(protocols)}
+    data = (it for it in _all_variables(protocols).items() if not isinstance(it[1], _CODE))
+    return {name: repr(_state_of(value, modules)) for name, value in data}
 
 
 def _own_classes(protocols: Classes) -> list[type]:
@@ -100,16 +99,45 @@ def used_by(classes: Sequence[Owner]) -> dict[Owner, dict[str, Any]]:
     modules, owners, found = {of.__module__ for of in classes}, [*classes], {}
     for owner in owners:
         for value in found.setdefault(owner, _variables(owner)).values():
-            if isinstance(value, Owner) and value.__module__ in modules and value not in owners:
-                owners.append(value)
+            code = code_in(value, modules)
+            owners += (it for it in code if it.__module__ in modules and it not in owners)
     return found
 
 
-def _hidden_state(value: Any) -> object:
+def code_in(value: Any, modules: set[str]) -> list[Owner]:
+    """Returns the classes and functions whose code may run when `value` is used."""
+    functions = (it for it in _held(value, modules) if type(it) is FunctionType)
+    return [*(value if isinstance(value, type) else type(value)).__mro__, *functions]
+
+
+def _held(value: Any, modules: set[str]) -> list[Any]:
+    """Returns `value` and what it holds. A library's objects, such as loggers, hold only caches."""
+    return [*islice(reachable([value], lambda it: parts(it, modules.__contains__)), _MAX_HELD)]
+
+
+def parts(value: Any, is_own: Callable[[str], bool]) -> list[Any]:
+    """Returns the values inside a container, a bound function or an object of an own module."""
+    if isinstance(value, _HOLDERS):  # Nothing can be read through a method such as `LOG.append`.
+        is_writer = type(value) is type(len) and value.__name__ in WRITERS
+        return [] if is_writer else gc.get_referents(value)
+    is_plain = type(type(value)) in PLAIN_METACLASSES and not isinstance(value, type | ModuleType)
+    is_open = isinstance(value, SimpleNamespace | _CACHE)
+    if not (is_open or (is_plain and is_own(_module_of(value)))):
+        return []
+    slots = gc.get_referents(value) if hasattr(type(value), "__slots__") else []
+    return [getattr(value, "__dict__", None), *slots]
+
+
+def _state_of(value: Any, modules: set[str]) -> object:
+    """Returns something whose `repr` changes whenever `value` does."""
     if isinstance(value, _CACHE):
         return value.cache_info().currsize
-    is_rng = type(value) is random.Random or type(value).__module__.startswith("numpy.random")
-    return pickle.dumps(value) if is_rng else None
+    if type(value) is random.Random or type(value).__module__.startswith("numpy.random"):
+        return pickle.dumps(value)
+    held = _held(value, modules)
+    # The position of an iterator cannot be read, so it always counts as changed.
+    has_iterator = any(isinstance(it, Iterator) and not hasattr(it, "write") for it in held)
+    return next(_VERSIONS) if has_iterator else held
 
 
 def may_reach_numpy(protocols: Classes) -> bool:
@@ -117,25 +145,18 @@ def may_reach_numpy(protocols: Classes) -> bool:
 
     That is any code outside the standard library and this package that `used_by` does not read.
     """
-    owners, packages = used_by(_own_classes(protocols)), set[str]()
-    read = set(map(id, owners))
-    for owner, variables in owners.items():
-        if isinstance(owner, FunctionType):
-            packages.update(names(owner.__code__, ("IMPORT_NAME",)))
-        packages.update(_module_of(it) for it in variables.values() if id(it) not in read)
+    owners = used_by(_own_classes(protocols))
+    values = (it for variables in owners.values() for it in variables.values())
+    held = (it for value in values for it in _held(value, set()))
+    packages = {_module_of(it) for it in held if not (isinstance(it, Owner) and it in owners)}
     foreign = {it.partition(".")[0] for it in packages if is_users_module(it)}
     return "numpy" in foreign or (bool(foreign) and "numpy" in sys.modules)
 
 
 def _module_of(value: Any) -> str:
-    """Returns the name of the module whose code runs when `value` is used."""
-    if isinstance(value, functools.partial):
-        return _module_of(value.func)
-    if isinstance(value, MethodType | BuiltinMethodType):
-        value = value.__self__
     if isinstance(value, ModuleType):
         return value.__name__
-    return str((value if isinstance(value, type | FunctionType) else type(value)).__module__)
+    return str((value if isinstance(value, Owner) else type(value)).__module__)
 
 
 def outside_inputs(
@@ -149,19 +170,47 @@ def outside_inputs(
     owners, variables = used_by(_own_classes(protocols)), _all_variables(protocols)
     functions = [it for it in (*owners, *variables.values()) if isinstance(it, FunctionType)]
     now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
-    classes = "|".join(rf"^{re.escape(it.__name__)}\." for it in owners if isinstance(it, type))
     # A cache may grow, unless handlers keep their state in it.
     is_stateful = result and result.difference and result.probed
     changed = now.items() - old.items()
     left.update(it for it in changed if is_stateful or not isinstance(variables[it[0]], _CACHE))
     return [
         f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
-        "`self`, and draw random numbers from `cx`"
-        for name, value in now.items()
-        if left.get(name) == value
-        and not (result and result.replays and _is_time_or_cx(variables[name]))
-        and not is_log(re.sub(classes, "", name), variables[name], functions, readers)
+        "`self`, and draw random numbers from `cx`; a statistic can go in a list or a `Counter`"
+        for name, value in variables.items()
+        if left.get(name, "") == now.get(name)
+        and not (result and result.replays and _is_time_or_cx(value))
+        and (not is_log(name, value, functions) or _may_read(readers, name, value))
     ]
+
+
+def _may_read(invariants: Iterable[Any], name: str, target: object) -> bool:
+    """Returns whether `invariants` lead to `target` or mention its `name`. In doubt, they do."""
+    words = {name.split(".")[-1], *_REFLECTION}
+    for at, it in enumerate(reachable(invariants, _referents)):
+        is_named = type(it) is CodeType and not words.isdisjoint(it.co_names)
+        is_module = type(it) is ModuleType and is_users_module(it.__name__)
+        if it is target or is_named or is_module or at > _MAX_REACHED:
+            return True
+    return False
+
+
+def _referents(value: Any) -> list[Any]:
+    if isinstance(value, _CODE) and not is_users_module(_module_of(value)):
+        return [getattr(value, "__closure__", None)]  # It may wrap a user's function.
+    if type(value) is FunctionType:
+        return [*_variables(value).values(), *codes_of(value)]
+    return gc.get_referents(value)
+
+
+def reachable(roots: Iterable[Any], parts: Callable[[Any], Iterable[Any]]) -> Iterator[Any]:
+    """Yields `roots`, their `parts` and so on: each once, and the nearest first."""
+    pending, seen = [*roots], set[int]()
+    for value in pending:
+        if id(value) not in seen:
+            seen.add(id(value))
+            yield value
+            pending += parts(value)
 
 
 def _all_variables(protocols: Classes) -> dict[str, Any]:
@@ -228,7 +277,7 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
     if isinstance(owner, type):
         attributes = {} if issubclass(owner, Enum) else vars(owner)
         return {
-            f"{owner.__name__}.{name}": function_of(value)
+            f"{owner.__name__}.{name}": getattr(value, "__func__", value)
             for name, value in attributes.items()
             if not name.startswith("__") or isinstance(value, FunctionType)
         }
@@ -240,16 +289,16 @@ def _variables(owner: type | FunctionType) -> dict[str, Any]:
     for name, of in [*variables.items()]:  # A number in another module is mostly a statistic.
         members = vars(of) if type(of) is ModuleType and is_users_module(of.__name__) else {}
         pairs = (pair for it in codes_of(code) if members for pair in pairwise(steps_of(it)))
-        keys = (it.argval for first, it in pairs if first.argval == name and it.opname in _LOADS)
+        keys = [it.argval for first, it in pairs if first.argval == name and it.opname in _LOADS]
         named = ((key, members.get(key, 0)) for key in keys)
         variables |= {f"{name}.{key}": it for key, it in named if not isinstance(it, int | float)}
+        if sum(key in members for key in keys) == names(code).count(name) > 0:
+            del variables[name]  # The code cannot reach its other attributes.
+    # The module of an `import` statement may not be loaded yet, so an empty one stands for it.
+    variables |= {f"import {it}": ModuleType(it) for it in names(code, ("IMPORT_NAME",))}
+    variables |= {f"{owner.__name__}.{key}": it for key, it in vars(owner).items()}
     variables[f"{owner.__qualname__}.__defaults__"] = (owner.__defaults__, owner.__kwdefaults__)
     return variables
-
-
-def function_of(member: Any) -> Any:
-    """Returns the function behind a property or a static or class method, or else `member`."""
-    return member.fget if isinstance(member, property) else getattr(member, "__func__", member)
 
 
 # Every search asks several times for each function, and disassembling is slow.

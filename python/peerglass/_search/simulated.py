@@ -13,7 +13,7 @@ import math
 import tomllib
 import warnings
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from time import monotonic
@@ -33,18 +33,13 @@ Table = Any
 
 _RECHECKED_SEEDS = 10
 """A changed protocol draws other random numbers, so the saved seed alone may miss its bug."""
-
 _LEAST_RUN_SECONDS = 1.0
 """The time that a run gets even if the whole hunt has less."""
-
 _SLOW_RUN_SECONDS = 5.0
 """A run that takes longer is logged. A warning would fail a strict test on a slow machine."""
-
 _RUNS_PER_REPETITION = 6
 """A hunt that passes repeats a run if that adds at most one in this many."""
-
 _LOG = logging.getLogger("peerglass.hunt")
-
 _SAMPLED = "a violation of a Python invariant lasts until the next of its 21 evaluations"
 
 
@@ -179,16 +174,12 @@ class _Runs:
         )
         return result
 
-    def _gaps(self) -> list[str]:
-        count = len(self._undecided)
-        gaps = [
-            f"in {count} of {self.count} runs, the `at_rest` invariants {why}"
-            for why, _ in Counter(self._undecided.values()).most_common(1)
-        ]
+    def _gaps(self) -> Iterator[str]:
+        for why, _ in Counter(self._undecided.values()).most_common(1):
+            yield f"in {len(self._undecided)} of {self.count} runs, the `at_rest` invariants {why}"
         if self._overdue is not None:
             late = f"the run with seed {self._overdue} has not ended within the time limit"
-            gaps.append(f"{late}: raise `seconds`")
-        return gaps
+            yield f"{late}: raise `seconds`"
 
     def _difference(self) -> str | None:
         """Repeats the sample, and the failing run. That is last, so that its `Findings` stay."""
@@ -201,11 +192,8 @@ class _Runs:
                 return f"the run with seed {run.seed} passes, and {how} when it is repeated"
         if not (found and found.error):
             return None
-        undo = self._handlers.isolate(with_handlers=True)
-        try:
+        with self._handlers.isolate(with_handlers=True):
             recurs = self.fails(found.seed, found.faults)
-        finally:
-            undo()
         once = f"the run with seed {found.seed} fails only once ({summary(found.error)})"
         return None if recurs else once
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from peerglass._native import Peer
 
 Event = Mapping[str, Any]
-GlobalEvents = Iterable[tuple[int, Mapping[str, Any]]]
+GlobalEvents = Sequence[tuple[int, Mapping[str, Any]]]
 """Changes of the partition and waits, each with the number of events before it."""
 
 _MIN_IDLE = 3
@@ -40,13 +40,9 @@ def _numbers(events: range) -> str:
 
 
 def _lines(path: Sequence[Event], global_events: GlobalEvents, loop: int | None) -> Iterator[_Line]:
-    waiting, down = deque(global_events), set[int]()
-    for index in range(len(path) + 1):
-        while waiting and waiting[0][0] == index:
-            yield _global_event(waiting.popleft()[1])
-        if index == len(path):
-            return
-        event = path[index]
+    down = set[int]()
+    for index, event in enumerate(path):
+        yield from (_global_event(act) for at, act in global_events if at == index)
         if event["what"] in ("start", "crash"):
             (down.add if event["what"] == "crash" else down.discard)(event["peer"])
         fault = f"   fault: {event['surprise']}" if event["surprise"] else ""
@@ -59,6 +55,7 @@ def _lines(path: Sequence[Event], global_events: GlobalEvents, loop: int | None)
             _does(event) + fault,
             None if index in (loop, len(path) - 1) or event["what"] == "ask" else shape,
         )
+    yield from (_global_event(act) for at, act in global_events if at == len(path))
 
 
 def _global_event(act: Mapping[str, Any]) -> _Line:
@@ -80,9 +77,8 @@ def _fold_idle(lines: Iterable[_Line], path: Sequence[Event]) -> Iterator[_Line]
 
     def is_idle(line: _Line) -> bool:
         event = path[line.events[0]] if line.shape else {}
-        return event.get("what") == "timer" and not (
-            event["sent"] or event["told"] or event["surprise"]
-        )
+        has_effect = any(event.get(it) for it in ("sent", "told", "surprise"))
+        return event.get("what") == "timer" and not has_effect
 
     for are_idle, group in itertools.groupby(lines, is_idle):
         same = list(group)

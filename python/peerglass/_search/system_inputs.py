@@ -68,9 +68,10 @@ class _Source(Watcher):
     def __call__(self, *arguments: Any, **keywords: Any) -> Any:
         if sum(it is not None for it in arguments) <= self._most:
             for owners, gaps in list(_watches):
-                frame = self._reader(sys._getframe(1), owners)
+                frame = self._reader(caller := sys._getframe(1), owners)
                 is_seeded = self._name == "seed" and {"seed", "setstate"} & {*frame.f_code.co_names}
-                if (owner := owners.get(id(frame.f_code))) and not (is_seeded or is_logged(frame)):
+                owner = None if is_seeded else owners.get(id(frame.f_code))
+                if owner and not (frame is caller and is_logged(frame)):
                     gaps.add(f"`{owner.__qualname__}` uses {self._gap}")
         return getattr(self.watched, "__func__", self.watched)(*arguments, **keywords)
 
@@ -97,8 +98,7 @@ class _Method(_Source):
 def watching(owners: Collection[Owner], gaps: set[str]) -> Iterator[None]:
     """Adds a gap for each clock and RNG of the system that `owners` read in the block."""
     # The methods that a dataclass generates are not among the `owners`.
-    parts = [(it, part) for it in owners if isinstance(it, type) for part in vars(it).values()]
-    parts += [(it, it) for it in owners]
+    parts = [(it, part) for it in owners for part in (it, *vars(it).values())]
     _watches.append(own := ({id(code): it for it, part in parts for code in codes_of(part)}, gaps))
     try:
         _wrapped.enter_context(patched(_patches(owners)))
