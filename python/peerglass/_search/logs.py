@@ -112,7 +112,7 @@ def _path(steps: list[Any], text: dis.Positions) -> list[str]:
 
 def _in_call(path: list[str], scope: _Scope, seen: _Followed) -> _Fate:
     """Returns what a function, such as `["self", "logger", "info"]`, does with its arguments."""
-    look_up = functools.partial(inspect.getattr_static, default=None)
+    look_up: Any = functools.partial(inspect.getattr_static, default=None)
     *owners, function = accumulate([scope.get(path[0]), *path[1:]], look_up)
     function = getattr(function, "__func__", getattr(function, "func", function))
     if _is_output(path, owners, scope) or function is print:
