@@ -68,6 +68,13 @@ def test_a_held_version_does_not_count_as_complete_after_a_download_of_its_ticke
     )
 
 
+@pytest.mark.long
+def test_an_update_of_a_renamed_copy_is_undone_under_its_first_name() -> None:
+    revision = [{"do": "write", "user": "anna"}, {"do": "share"}]
+    update = {"do": "get", "update": True, "moved": True, "undo": True}
+    check([{"do": "share"}, {"do": "get"}, *revision, update])
+
+
 def test_shrinking_leaves_only_the_steps_and_arguments_that_a_failure_needs() -> None:
     def fails(steps: list[Step]) -> bool:
         return {3, 17, 18} <= {it.get("ms") for it in steps}

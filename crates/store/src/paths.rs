@@ -1,5 +1,6 @@
 //! Paths in and beside a destination. No function here follows a symbolic link inside it.
 
+use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, Metadata};
 use std::io::{self, ErrorKind};
@@ -56,6 +57,20 @@ pub(crate) fn with_resolved_parent(path: &Path) -> PathBuf {
     let parent = path.parent().and_then(|parent| parent.canonicalize().ok());
     let resolved = parent.zip(path.file_name()).map(|(up, name)| up.join(name));
     resolved.unwrap_or(path)
+}
+
+/// Returns the entries of `left`, each with the value that `right` has for its path. This is much
+/// faster than lookups, whose comparisons split both paths into their components.
+pub(crate) fn joined<'a, L, R>(
+    left: &'a BTreeMap<PathBuf, L>,
+    right: &'a BTreeMap<PathBuf, R>,
+) -> impl Iterator<Item = (&'a PathBuf, &'a L, Option<&'a R>)> {
+    let mut right = right.iter().peekable();
+    left.iter().map(move |(path, value)| {
+        while right.next_if(|(at, _)| *at != path && *at < path).is_some() {}
+        let same = right.next_if(|(at, _)| *at == path);
+        (path, value, same.map(|(_, it)| it))
+    })
 }
 
 /// Returns whether anything is at `path`, without following a link there.

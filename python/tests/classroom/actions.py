@@ -209,9 +209,13 @@ class Classroom:
         file: str | None = None,
         kill_ms: int | None = None,
         undo: bool = False,
+        moved: bool = False,
         **options: Any,
     ) -> str | None:
-        """Downloads the version of `age` shares ago, or one `file` of it."""
+        """Downloads the version of `age` shares ago, or one `file` of it.
+
+        A copy that is `moved` has another name during the download.
+        """
         machine, model = self.machines[receiver], self.copies[receiver, copy]
         version = self._version(sender, folder, age)
         source = version.share.ticket + (f"/{file}" if file else "")
@@ -225,8 +229,8 @@ class Classroom:
         try:
             if kill_ms is not None:
                 return machine.crash_during_get(kill_ms / 1000, source, model.path, options)
-            with machine.open() as handle:
-                handle.get(source, model.path, **options)
+            with machine.open() as handle, self._renamed(model, moved) as path:
+                handle.get(source, path, **options)
         finally:
             changed = oracle.differing(before, self._tree(receiver, copy))
             if kept or file:
@@ -242,6 +246,18 @@ class Classroom:
         if undo and may_replace and can_undo and not kept:
             return self._check_undo(receiver, copy, before)
         return None
+
+    @contextmanager
+    def _renamed(self, copy: oracle.Copy, is_wanted: bool) -> Iterator[Path]:
+        """Yields the path of a copy. A daemon may be writing to one that is kept."""
+        if not is_wanted or copy.kept or not copy.path.is_dir() or copy.path.is_mount():
+            yield copy.path
+            return
+        other = copy.path.rename(copy.path.with_name("renamed"))
+        try:
+            yield other
+        finally:
+            other.rename(copy.path)
 
     def keep(
         self,

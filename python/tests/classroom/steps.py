@@ -38,6 +38,9 @@ def draw(seed: int, count: int) -> list[Step]:
         rng.choices(episodes, weights)[0]()
         if script.chance(0.15):
             script.calm()
+    for step in script.steps:
+        if step["do"] == "get":
+            step |= script.some(moved=(0.3, True))
     return script.steps
 
 

@@ -86,7 +86,7 @@ const ALLOWED: &[(&str, usize, &str)] = &[
         1,
         "nothing: both names are the same entry",
     ),
-    ("store/src/update/record.rs", 2, DATA),
+    ("store/src/update/records.rs", 2, DATA),
     (
         "store/src/update/staging.rs",
         1,

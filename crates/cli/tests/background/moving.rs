@@ -38,6 +38,21 @@ fn a_moved_copy_keeps_its_record_and_its_bin() {
 }
 
 #[test]
+fn a_copy_that_takes_the_place_of_another_is_not_undone_from_that_ones_bin() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "course");
+    teacher.write("other/sheet", "another course");
+    pupil.fetch(&share(&teacher, &["other"]).fine().json(), "next");
+    rename(pupil.path("course"), pupil.path("old")).unwrap();
+    rename(pupil.path("next"), pupil.path("course")).unwrap();
+    pupil.run(&["undo", "course"]);
+    assert_eq!(pupil.read("course/sheet"), b"another course");
+}
+
+#[test]
 fn an_excluded_file_that_is_saved_anew_and_moved_is_known_by_its_name() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);

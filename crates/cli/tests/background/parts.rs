@@ -1,7 +1,5 @@
 //! Shares and copies that lie inside each other, or follow each other at one path.
 
-use std::fs;
-
 use super::publishing::{publish_to, run};
 use super::{node, share};
 use crate::support::{Home, field, tree};
@@ -51,27 +49,13 @@ fn a_part_of_a_copy_can_be_fetched_by_its_own_path_without_a_conflict() {
     let steps = [folder, whole, folder, file, folder, file, whole];
     pupil.write("course/week/notes", "mine");
     for (number, arguments) in steps.into_iter().enumerate() {
-        teacher.write("course/week/task", "task".repeat(number + 2));
+        for file in ["course/week/task", "course/week/added"] {
+            teacher.write(file, "task".repeat(number + 2));
+        }
         let shared = share(&teacher, &["course"]).fine().json();
-        run(
-            &pupil,
-            &[&["get", field(&shared, "ticket")], arguments].concat(),
-        )
-        .fine();
-        assert_eq!(
-            fs::read_dir(pupil.path("course/week"))
-                .unwrap()
-                .filter(|it| {
-                    it.as_ref()
-                        .unwrap()
-                        .file_name()
-                        .to_string_lossy()
-                        .contains("your version")
-                })
-                .count(),
-            0,
-            "step {number}"
-        );
+        let command = [&["get", field(&shared, "ticket")], arguments].concat();
+        let updated = run(&pupil, &command).fine();
+        assert!(!updated.err.contains("conflict") && !updated.out.contains("conflict"));
         assert_eq!(
             pupil.read("course/week/task"),
             teacher.read("course/week/task")
@@ -92,4 +76,49 @@ fn an_update_leaves_a_part_of_another_share_alone() {
     let ticket = field(&shared, "ticket");
     run(&pupil, &["get", "--update", ticket, "-o", "course"]).fine();
     assert_eq!(pupil.read("course/extras/song"), b"song");
+}
+
+#[test]
+fn an_update_of_a_part_removes_nothing_that_the_copy_around_it_has_brought() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/maths", "1");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    teacher.write("other/week/physics", "2");
+    let other = share(&teacher, &["other"]).fine().json();
+    let ticket = field(&other, "ticket");
+    run(
+        &pupil,
+        &["get", "--update", ticket, "week", "-o", "course/week"],
+    )
+    .fine();
+    assert_eq!(pupil.read("course/week/maths"), b"1");
+}
+
+#[test]
+fn an_earlier_update_of_a_part_does_not_take_a_restored_file_for_the_senders() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "first");
+    let (_daemon, first) = publish_to(&teacher, &pupil);
+    pupil.fetch(&first, "course");
+    let part = ["get", "--update", field(&first, "ticket"), "week"];
+    run(&pupil, &[&part[..], &["-o", "course/week"]].concat()).fine();
+    teacher.write("course/week/task", "the second");
+    let second = share(&teacher, &["course"]).fine().json();
+    let whole = ["get", "--update", field(&second, "ticket"), "-o", "course"];
+    run(&pupil, &whole).fine();
+    pupil.write("course/week/task", "first");
+    run(&pupil, &whole).fine();
+    assert_eq!(pupil.read("course/week/task"), b"first");
+}
+
+#[test]
+fn a_deleted_exclusion_of_a_share_below_withholds_no_namesake() {
+    let teacher = Home::new();
+    teacher.write("course/README", "1");
+    teacher.write("course/week/README", "22");
+    let _daemon = node(&teacher, &[]);
+    share(&teacher, &["course/week", "--exclude=/README"]).fine();
+    std::fs::remove_file(teacher.path("course/week/README")).unwrap();
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 1);
 }

@@ -209,7 +209,7 @@ impl Policy {
             ..
         } = self.clone();
         blocking(move || {
-            records.add_related(&mut record, &origin);
+            records.add_related(&mut record, &origin, &tree);
             if record.is_empty() && !is_vacant(&out) {
                 reporter.info(format_args!(
                     "there is no record of an earlier download to {}: nothing in it is removed, \

@@ -51,12 +51,12 @@ pub(super) fn patterns_for_moved(
     if entries.is_empty() && parents.is_empty() {
         return Ok(Vec::new());
     }
-    let vanished = entries
-        .iter()
-        .map(|(at, _)| at)
-        .filter(|at| at.symlink_metadata().is_err() && !saved.namesakes.contains(&RawPath::of(at)));
-    let vanished_names = BTreeSet::from_iter(vanished.filter_map(|it| it.file_name()));
     let excludes = excluder(folder, patterns)?;
+    // Namesakes are known only within the share whose patterns have excluded an entry.
+    let is_unique = |at: &Path| excludes(at, true) && !saved.namesakes.contains(&RawPath::of(at));
+    let paths = entries.iter().map(|(at, _)| at);
+    let vanished = paths.filter(|at| at.symlink_metadata().is_err() && is_unique(at));
+    let vanished_names = BTreeSet::from_iter(vanished.filter_map(|it| it.file_name()));
     let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
     walk(folder, true, |entry, is_directory| {
         if excludes(entry, is_directory) {

@@ -330,9 +330,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn records_round_trip(path: String, size: u64, modified: i128, growing: bool, when: u64, kind in 0usize..4, group: [u8; 16], ids: Option<[u32; 3]>, memo: Option<Vec<u8>>) {
+        fn records_round_trip(path: String, size: u64, modified: i128, growing: bool, when: u64, kind in 0usize..4, group: [u8; 16], ids: Option<[u32; 3]>, memo: Option<Vec<u8>>, is_mount_point: bool) {
             let access = ids.map(|[owner, group, mode]| Access { owner, group, mode });
-            let file = FileRecord { path: path.clone().into(), stamp: Stamp { size, modified }, growing, access, memo };
+            let file = FileRecord { path: path.clone().into(), stamp: Stamp { size, modified }, growing, access, memo, is_mount_point };
             prop_assert_eq!(FileRecord::decode(&file.encode()), Some(file));
             let cid = crate::cid_of(0x55, crate::HashKind::Blake3, path.as_bytes());
             for audience in [Audience::Everybody, Audience::Group(group), Audience::Nobody] {

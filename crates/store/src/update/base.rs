@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::record::Record;
 use crate::displace::{Bin, Journal, Mark, Step};
 use crate::error::IoContext;
+use crate::paths::joined;
 use crate::tree::{Entry, Tree};
 use crate::{Cid, StorageError};
 
@@ -33,15 +34,11 @@ impl Record {
 
     /// Returns the base of an operation that delivers `tree`.
     pub(super) fn base_for(&self, tree: &Tree) -> Step {
-        let changed = tree
-            .entries
-            .iter()
-            .filter(|(at, it)| self.entries.get(*at) != Some(it));
-        let gone = self
-            .entries
-            .iter()
-            .filter(|(at, it)| tree.get(at).is_none() && tree.covers(at, it));
-        let mut base = self.excerpt(changed.chain(gone).map(|(path, _)| path));
+        let changed =
+            joined(&tree.entries, &self.entries).filter(|(_, new, old)| *old != Some(new));
+        let gone = joined(&self.entries, &tree.entries)
+            .filter(|(at, old, new)| new.is_none() && tree.covers(at, old));
+        let mut base = self.excerpt(changed.chain(gone).map(|(path, ..)| path));
         let nodes = self
             .nodes
             .iter()

@@ -21,7 +21,7 @@ use crate::download::plan::Selection;
 use crate::download::{ListingCache, Reason, canonical, is_same_entry, part_path};
 use crate::error::IoContext;
 use crate::own::is_reserved;
-use crate::paths::{is_reachable, under};
+use crate::paths::{is_reachable, joined, under};
 use crate::platform::names::is_storable;
 use crate::tree::Tree;
 use crate::{Cid, DiskStore, DownloadError, StorageError};
@@ -213,13 +213,9 @@ impl Update {
 
     fn find_gone(&mut self, is_merged: &dyn Fn(&Path) -> bool) {
         let mut is_unread = self.tree.unread();
-        for (path, old) in self
-            .record
-            .entries
-            .iter()
-            .filter(|(path, _)| is_merged(path))
-        {
-            let is_gone = match self.tree.get(path) {
+        let all = joined(&self.record.entries, &self.tree.entries);
+        for (path, old, new) in all.filter(|(path, ..)| is_merged(path)) {
+            let is_gone = match new {
                 Some(entry) => entry.is_directory() != old.is_directory(),
                 None if !self.tree.covers(path, old) => continue,
                 None => !is_unread(path),

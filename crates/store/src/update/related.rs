@@ -1,60 +1,73 @@
 //! Copies inside each other: a part of a copy can be fetched by its own path, and then has a record
 //! of its own.
 
-use std::path::Path;
-use std::sync::Arc;
+use std::cmp::Reverse;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use super::origin::Origin;
-use super::record::{Record, Records};
+use super::record::Record;
+use super::records::Records;
 use crate::paths::{exists, under};
-use crate::tree::Entry;
+use crate::tree::Tree;
 
 impl Records {
-    /// Adds to `record` what the sender of `origin` has delivered to the same files through a copy
-    /// above or below. An update would otherwise take those files for the user's edits.
-    pub fn add_related(&self, record: &mut Record, origin: &Origin) {
+    /// Adds to `record` what the sender of `origin` has since delivered to the same files, through a
+    /// copy above or below. An update to `tree` would otherwise take them for the user's edits.
+    pub fn add_related(&self, record: &mut Record, origin: &Origin, tree: &Tree) {
         let here = record.destination.clone();
-        for there in self.destinations().filter(|it| *it != here) {
-            if let Ok(subpath) = here.strip_prefix(&there) {
-                let outer = self.at(&there);
-                if is_part(&outer.origin, subpath, origin) {
-                    let is_new = record.is_empty();
-                    for (path, entry) in &outer.entries {
-                        if let Ok(ours) = path.strip_prefix(subpath) {
-                            if is_new {
-                                record.entries.insert(ours.to_owned(), entry.clone());
-                            }
-                            record.add_version(ours, entry, outer.originals.contains(path));
-                        }
-                    }
-                }
-            } else if let Ok(subpath) = there.strip_prefix(&here) {
-                let inner = self.at(&there);
-                if is_part(origin, subpath, &inner.origin) {
-                    for (path, entry) in &inner.entries {
-                        let is_original = inner.originals.contains(path);
-                        record.add_version(&under(subpath, path), entry, is_original);
-                    }
-                }
+        let is_related = |it: &PathBuf| it.starts_with(&here) || here.starts_with(it);
+        let paths = self
+            .destinations()
+            .filter(|it| *it != here && is_related(it));
+        let mut later = Vec::from_iter(paths.map(|it| self.at(&it)));
+        later.retain(|it| it.saved_at() >= record.saved_at());
+        // The first version of each file counts.
+        later.sort_by_cached_key(|it| Reverse(it.saved_at()));
+        for other in &later {
+            if let Ok(subpath) = here.strip_prefix(&other.destination)
+                && is_part(&other.origin, subpath, origin)
+            {
+                record.add_from(other, tree, |it| {
+                    Some(it.strip_prefix(subpath).ok()?.into())
+                });
+            } else if let Ok(subpath) = other.destination.strip_prefix(&here)
+                && is_part(origin, subpath, &other.origin)
+            {
+                record.add_from(other, tree, |it| Some(under(subpath, it)));
             }
         }
     }
 }
 
 impl Record {
-    /// Accepts `entry` as the base of `path` if the file turns out to match it, as with an intent.
-    /// A path that this record lacks may be of another share, and must not be removed.
-    fn add_version(&mut self, path: &Path, entry: &Arc<Entry>, is_original: bool) {
-        let Some(known) = self.entries.get(path) else {
-            return;
-        };
-        if is_original {
-            self.originals.insert(path.to_owned());
+    /// Adds the entries of `other`, whose paths `translate` into those of this record.
+    fn add_from(
+        &mut self,
+        other: &Self,
+        tree: &Tree,
+        translate: impl Fn(&Path) -> Option<PathBuf>,
+    ) {
+        for (theirs, entry) in &other.entries {
+            // A path that the new version lacks may be of another share, and must not be removed.
+            let Some(path) = translate(theirs).filter(|it| tree.get(it).is_some()) else {
+                continue;
+            };
+            if !exists(&under(&self.destination, &path)).unwrap_or(false) {
+                continue;
+            }
+            if other.originals.contains(theirs) {
+                self.originals.insert(path.clone());
+            }
+            // The other download may have left this file out. An intent counts only if it matches.
+            if self.entries.entry(path.clone()).or_insert(entry.clone()) != entry {
+                self.intents.entry(path).or_insert(Some(entry.clone()));
+            }
         }
-        if known != entry && exists(&under(&self.destination, path)).unwrap_or(false) {
-            let intent = self.intents.entry(path.to_owned());
-            intent.or_insert_with(|| Some(entry.clone()));
-        }
+    }
+
+    fn saved_at(&self) -> Option<SystemTime> {
+        self.file.metadata().and_then(|it| it.modified()).ok()
     }
 }
 

@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 
 use super::apply::flush_parents;
 use super::plan::UpdateError;
-use super::record::{Record, Records};
+use super::record::Record;
+use super::records::Records;
 use super::repositories::{is_git_index, repository_of};
 use super::scan::matches_entry;
 use super::staging::Staging;

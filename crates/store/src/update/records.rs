@@ -1,0 +1,159 @@
+//! [`Records`]: the download records of a data directory.
+//!
+//! Each is a file named by the hash of its destination's path, so a download contains nothing but
+//! the content.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use data_encoding::HEXLOWER;
+
+use super::expiry::expire;
+use super::record::Record;
+use super::record_format::{read_destination, read_root};
+use crate::displace::Bin;
+use crate::fields::path_bytes;
+use crate::own::RECORDS;
+use crate::paths::with_resolved_parent;
+use crate::platform::lasting_identity;
+use crate::{Cid, HashKind, StorageError};
+
+/// The extension of an empty record that only locates a bin.
+const BIN_ONLY: &str = "bin";
+
+/// The records of a data directory.
+#[derive(Clone, Debug)]
+pub struct Records(PathBuf);
+
+impl Records {
+    /// Returns the records in the data directory `dir`.
+    #[must_use]
+    pub fn new(dir: &Path) -> Self {
+        Self(dir.join(RECORDS))
+    }
+
+    /// Returns whether something was downloaded to `out`, or was moved there on its disk.
+    #[must_use]
+    pub fn has(&self, out: &Path) -> bool {
+        self.empty(out).file.exists() || self.moved_to(out).is_some()
+    }
+
+    /// Returns the record of `out`. One that is missing, damaged or of a later version is empty,
+    /// which makes an update keep every file.
+    ///
+    /// If the copy was moved to `out`, its record and its bin are moved there too.
+    #[must_use]
+    pub fn load(&self, out: &Path) -> Record {
+        let record = self.at(out);
+        // The bin of another copy that was here must not be undone with this copy's record.
+        let is_taken = || record.file.exists() && Bin::of(out).directory().is_some();
+        if record.identity == lasting_identity(&record.destination) || is_taken() {
+            return record;
+        }
+        let moved = self.moved_to(out);
+        moved.map_or(record, |moved| self.relocate(moved, out))
+    }
+
+    /// Returns the version that was last delivered to `out`, without reading the whole record.
+    #[must_use]
+    pub fn version(&self, out: &Path) -> Option<Cid> {
+        read_root(&self.empty(out).file)
+    }
+
+    /// Returns the nearest copy above the absolute `path` to which that entry was delivered.
+    #[must_use]
+    pub fn copy_with<'a>(&self, path: &'a Path) -> Option<&'a Path> {
+        path.ancestors().skip(1).find(|copy| {
+            let subpath = path.strip_prefix(copy).unwrap_or(path);
+            self.at(copy).entries.contains_key(subpath)
+        })
+    }
+
+    /// Makes `bin` known to [`Records::prune`], although its copy may be no download.
+    pub fn add_bin(&self, bin: &Bin) -> Result<(), StorageError> {
+        let mut record = self.empty(bin.copy());
+        record.file.set_extension(BIN_ONLY);
+        record.save()
+    }
+
+    /// Expires the bins of all destinations at the time `now`, and returns those that still hold
+    /// files. Removes the other records of destinations that were deleted. A destination on an
+    /// unmounted disk usually has no parent directory either, and keeps its record.
+    pub fn prune(&self, now: SystemTime) -> Vec<Bin> {
+        let is_gone = |path: &Path| {
+            let error = path.symlink_metadata().err();
+            error.is_some_and(|it| it.kind() == ErrorKind::NotFound)
+                && path.parent().is_some_and(Path::is_dir)
+        };
+        let mut bins = BTreeMap::new();
+        for record in self.all() {
+            let bin = Bin::of(&record.destination);
+            expire(&bin, now);
+            if bin.size().0 > 0 {
+                bins.insert(record.destination, bin);
+            } else if is_gone(&record.destination) {
+                // A leftover is harmless.
+                let _ = fs::remove_file(record.file);
+            }
+        }
+        bins.into_values().collect()
+    }
+
+    pub(super) fn at(&self, out: &Path) -> Record {
+        let read = Record::read(self.empty(out).file);
+        read.unwrap_or_else(|| self.empty(out))
+    }
+
+    /// Returns the record of the copy that has left its path, and is now at `out`.
+    fn moved_to(&self, out: &Path) -> Option<Record> {
+        let identity = Some(lasting_identity(&with_resolved_parent(out))?);
+        let mut same = self.all().filter(|it| it.identity == identity);
+        same.find(|it| lasting_identity(&it.destination) != identity)
+    }
+
+    fn relocate(&self, old: Record, out: &Path) -> Record {
+        let (old_file, old_bin) = (old.file.clone(), Bin::of(&old.destination));
+        let Record {
+            file, destination, ..
+        } = self.empty(out);
+        let new = Record {
+            file,
+            destination,
+            ..old
+        };
+        // An old record that stayed would be outdated when the copy is moved back.
+        if new.save().is_ok() {
+            let _ = fs::remove_file(old_file);
+        }
+        if !old_bin.move_to(&Bin::of(out)) {
+            let _ = self.add_bin(&old_bin);
+        }
+        new
+    }
+
+    fn all(&self) -> impl Iterator<Item = Record> {
+        self.files().filter_map(Record::read)
+    }
+
+    pub(super) fn destinations(&self) -> impl Iterator<Item = PathBuf> {
+        self.files().filter_map(|file| read_destination(&file))
+    }
+
+    fn files(&self) -> impl Iterator<Item = PathBuf> {
+        let files = fs::read_dir(&self.0).into_iter().flatten().flatten();
+        files.map(|it| it.path())
+    }
+
+    fn empty(&self, out: &Path) -> Record {
+        let destination = with_resolved_parent(out);
+        let hash = HashKind::Blake3.digest(&path_bytes(&destination));
+        Record {
+            file: self.0.join(HEXLOWER.encode(&hash[..16])),
+            destination,
+            ..Record::default()
+        }
+    }
+}

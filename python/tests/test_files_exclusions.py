@@ -1,0 +1,67 @@
+"""An excluded entry stays excluded while a teacher rearranges her folder, and no other entry is.
+
+The oracle knows the private files by their contents.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from random import Random
+
+import pytest
+from generated import seeds
+from sizes import sized
+from test_files import local
+
+SECRET, PUBLIC = "secret", "public!"
+
+
+class Course:
+    def __init__(self, top: Path, rng: Random) -> None:
+        self.top, self.rng, self.names = top, rng, map(str, range(10**6))
+        for name in "week/main.py", "week/unit/sheet", "other/main.py":
+            self.save(top / name, PUBLIC)
+        for name in "week/exam.pdf", "week/unit/key/main.py":
+            self.save(top / name, SECRET)
+
+    def save(self, path: Path, text: str) -> None:
+        """Writes a new file in place of the old one, as editors do."""
+        path.parent.mkdir(parents=True, exist_ok=True)
+        (new := self.top.with_name("new")).write_text(text)
+        new.replace(path)
+
+    def files(self, text: str) -> list[Path]:
+        return [it for it in self.entries() if it.is_file() and it.read_text() == text]
+
+    def entries(self) -> list[Path]:
+        return sorted(self.top.rglob("*"))
+
+    def change(self) -> None:
+        choice = self.rng.choice
+        [key] = {it.parent for it in self.files(SECRET) if it.name == "main.py"}
+        entries = [it for it in self.entries() if key not in it.parents]
+        folder = choice([self.top, *(it for it in entries if it.is_dir() and it != key)])
+        entry, name = choice(entries), next(self.names)
+        match choice(["save", "save", "add", "move", "move", "rename"]):
+            case "save":
+                text = choice([SECRET, PUBLIC])
+                self.save(choice(self.files(text)), text)
+            case "add":
+                self.save(*choice([(folder / name, PUBLIC), (key / name, SECRET)]))
+            case "move" if not folder.is_relative_to(entry) and not (folder / entry.name).exists():
+                entry.rename(folder / entry.name)
+            case "rename" if entry.is_dir():
+                entry.rename(entry.with_name(name))
+
+
+@pytest.mark.parametrize("seed", seeds(range(sized(4, 100))))
+def test_exactly_the_public_files_are_shared_after_any_moves(seed: int, tmp_path: Path) -> None:
+    course = Course(tmp_path / "course", Random(seed))
+    patterns = ["/week/exam.pdf", "/week/unit/key/"]
+    with local(str(tmp_path / "anna")) as anna:
+        for week in range(12):
+            share = anna.share(course.top, exclude=[] if week else patterns)
+            shared = {course.top / it.path for it in anna.contents(share.ticket)}
+            assert {it for it in shared if it.is_file()} == set(course.files(PUBLIC)), week
+            for _ in range(course.rng.randint(1, 4)):
+                course.change()
