@@ -42,7 +42,7 @@ class Course:
         entries = [it for it in self.entries() if key not in it.parents]
         folder = choice([self.top, *(it for it in entries if it.is_dir() and it != key)])
         entry, name = choice(entries), next(self.names)
-        match choice(["save", "save", "add", "move", "move", "rename"]):
+        match choice(["save", "save", "add", "move", "move", "rename", "rename all"]):
             case "save":
                 text = choice([SECRET, PUBLIC])
                 self.save(choice(self.files(text)), text)
@@ -52,6 +52,8 @@ class Course:
                 entry.rename(folder / entry.name)
             case "rename" if entry.is_dir():
                 entry.rename(entry.with_name(name))
+            case "rename all":
+                self.top = self.top.rename(self.top.with_name(name))
 
 
 @pytest.mark.parametrize("seed", seeds(range(sized(4, 100))))

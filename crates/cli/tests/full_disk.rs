@@ -23,6 +23,16 @@ impl<'a> Small<'a> {
             .is_ok_and(|output| output.status.success())
             .then_some(Self(at))
     }
+
+    /// Mounts the disk at `from` on the directory `at` too.
+    pub(crate) fn bind(from: &Path, at: &'a Path) -> Self {
+        let mounted = Command::new("mount")
+            .arg("--bind")
+            .args([from, at])
+            .status();
+        assert!(mounted.unwrap().success());
+        Self(at)
+    }
 }
 
 impl Drop for Small<'_> {

@@ -48,8 +48,10 @@ fn a_copy_that_takes_the_place_of_another_is_not_undone_from_that_ones_bin() {
     pupil.fetch(&share(&teacher, &["other"]).fine().json(), "next");
     rename(pupil.path("course"), pupil.path("old")).unwrap();
     rename(pupil.path("next"), pupil.path("course")).unwrap();
-    pupil.run(&["undo", "course"]);
+    pupil.run(&["undo", "course"]).fails(3, &["it has no bin"]);
     assert_eq!(pupil.read("course/sheet"), b"another course");
+    pupil.run(&["undo", "old"]).fine();
+    assert_eq!(pupil.read("old/sheet"), b"week 1");
 }
 
 #[test]
@@ -172,4 +174,48 @@ fn the_users_version_of_an_excluded_file_is_excluded_after_a_conflict() {
         share(&pupil, &["course"]).fine().json()["cid"],
         first["cid"]
     );
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_exclusion_on_a_disk_outlasts_a_share_without_that_disk() {
+    use crate::full_disk::{Small, WHY};
+    let teacher = Home::new();
+    teacher.write("course/week/sheet", "1");
+    let (disk, mount_point) = (teacher.path("disk"), teacher.path("course/week/usb"));
+    let Some(_disk) = Small::mount(&disk, 64) else {
+        return test_support::skip(WHY);
+    };
+    teacher.write("disk/grades", "secret");
+    let _daemon = node(&teacher, &[]);
+    fs::create_dir(&mount_point).unwrap();
+    let plugged = Small::bind(&disk, &mount_point);
+    share(&teacher, &["course", "--exclude=/week/usb/grades"]).fine();
+    drop(plugged);
+    share(&teacher, &["course"]).fails(1, &["its disk is not mounted"]);
+    rename(teacher.path("course/week"), teacher.path("course/first")).unwrap();
+    let mount_point = teacher.path("course/first/usb");
+    let _plugged = Small::bind(&disk, &mount_point);
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 1);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_edited_file_keeps_its_name_if_the_new_one_cannot_reach_its_disk() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "first");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let week = pupil.path("course/week");
+    fs::remove_dir_all(&week).unwrap();
+    let Some(_disk) = Small::mount(&week, 64) else {
+        return test_support::skip(WHY);
+    };
+    pupil.write("course/week/task", "mine");
+    teacher.write("course/week/task", "the second");
+    let shared = share(&teacher, &["course"]).fine().json();
+    let update = ["get", "--update", field(&shared, "ticket"), "-o", "course"];
+    run(&pupil, &update).fails(1, &["another disk"]);
+    assert_eq!(pupil.read("course/week/task"), b"mine");
 }

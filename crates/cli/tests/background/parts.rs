@@ -1,8 +1,9 @@
 //! Shares and copies that lie inside each other, or follow each other at one path.
 
+use super::keeping::{keep, kept, wait_until_complete};
 use super::publishing::{publish_to, run};
 use super::{node, share};
-use crate::support::{Home, field, tree};
+use crate::support::{Home, field, tree, until};
 
 #[test]
 fn the_ticket_of_an_ended_version_does_not_lead_to_what_is_excluded_now() {
@@ -110,6 +111,22 @@ fn an_earlier_update_of_a_part_does_not_take_a_restored_file_for_the_senders() {
     pupil.write("course/week/task", "first");
     run(&pupil, &whole).fine();
     assert_eq!(pupil.read("course/week/task"), b"first");
+}
+
+#[test]
+fn an_undone_version_is_held_although_an_ordinary_download_had_begun_it() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, first) = publish_to(&teacher, &pupil);
+    pupil.fetch(&first, "course");
+    teacher.write("course/sheet", "the second week");
+    let second = share(&teacher, &["course", "--publish"]).fine().json();
+    run(&pupil, &["get", field(&second, "ticket"), "-o", "course"]).fails(1, &[]);
+    let _keeper = node(&pupil, &[]);
+    keep(&pupil, &["teacher/course", "--update", "-o", "course"]).fine();
+    wait_until_complete(&pupil);
+    assert_eq!(pupil.json(&["undo", "--json", "course"])["is_held"], true);
+    until("it is held", || kept(&pupil)[0]["problem"].is_string());
+    assert_eq!(pupil.read("course/sheet"), b"week 1");
 }
 
 #[test]

@@ -10,7 +10,7 @@ use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
-use super::listing::Exclusion;
+use super::listing::Omitted;
 use super::moved::{patterns_for_moved, remember};
 use super::walk::has_entry;
 use crate::data_dir::DataDir;
@@ -216,11 +216,11 @@ fn merge(saved: &[String], given: &[String]) -> Vec<String> {
     merged
 }
 
-/// Records the patterns of `request`, which have left out the entries `excluded`. It blocks.
-pub(super) fn record(saved: &mut Contents, request: &ShareRequest, excluded: &[Exclusion]) {
+/// Records the patterns of `request`, and what its share has `omitted`. It blocks.
+pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omitted) {
     let top = resolved(&request.path.path());
     let patterns = &request.exclude;
-    remember(saved, &top, excluded);
+    remember(saved, &top, omitted);
     let Contents {
         excludes,
         identities,

@@ -26,7 +26,14 @@ pub(super) struct Decisions {
     repositories: Vec<String>,
 }
 
-/// An entry that a share has left out.
+/// What a share lacks, as far as the next one needs to know.
+pub(super) struct Omitted {
+    pub(super) excluded: Vec<Exclusion>,
+    /// The entries that could not be read, by their paths in the share.
+    pub(super) unread: Vec<PathBuf>,
+}
+
+/// An entry that a pattern has excluded.
 pub(super) struct Exclusion {
     pub(super) subpath: PathBuf,
     /// Whether a shared entry has the same name.

@@ -14,14 +14,14 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use peerglass_node::internal::NodeExt;
-use peerglass_node::{Network, Node, Shared, Ticket};
+use peerglass_node::{Network, Node, Ticket};
 use peerglass_store::disk::Root;
 use peerglass_store::internal::DiskStoreExt;
 use peerglass_store::update::is_bin;
 use peerglass_store::{Cid, HashKind, ImportOptions, Why, parse_cid, unixfs};
 
 use self::excludes::{Excludes, excludes_any};
-use self::listing::{Decisions, Exclusion};
+use self::listing::{Decisions, Omitted};
 use self::outcome::{Protected, Share};
 use self::walk::walk;
 use crate::error::{Code, Error, While};
@@ -174,37 +174,50 @@ pub(crate) async fn import_share(
     let introduced = node.introduce_for(shared.ticket.cid, request.swarm);
     introduced.await.while_doing(sharing)?;
     let decisions = std::mem::take(&mut *decisions.lock().unwrap_or_else(PoisonError::into_inner));
-    service
-        .persist_share(shared.ticket.cid, request, decisions.exclusions())
-        .await;
     let top = request.path.path();
-    let held = withdraw(node, &shared, &top, decisions.excluded.clone()).await?;
+    let left_out = |is_chosen: fn(Why) -> bool| {
+        let chosen = shared
+            .imported
+            .left_out
+            .iter()
+            .filter(|it| is_chosen(it.why));
+        Vec::from_iter(chosen.filter_map(|it| Some(it.path.strip_prefix(&top).ok()?.to_owned())))
+    };
+    let omitted = Omitted {
+        excluded: decisions.exclusions(),
+        unread: left_out(Why::is_failure),
+    };
+    (service.persist_share(shared.ticket.cid, request, omitted)).await;
+    let private = [
+        decisions.excluded.clone(),
+        left_out(|why| why == Why::Hidden),
+    ]
+    .concat();
+    let held = withdraw(node, shared.ticket.cid, &top, private).await?;
     let mut share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
     share.listing = Some(decisions.into_listing(&top, &held));
     Ok((share, shared.ticket))
 }
 
-/// Stops serving the entries of `top` that are `excluded` from `shared`, or hidden. Returns those
-/// that other roots still have.
+/// Stops serving the `subpaths` of `top`, which the share `cid` lacks. Returns those that other
+/// roots still have.
 async fn withdraw(
     node: &Node,
-    shared: &Shared,
+    cid: Cid,
     top: &Path,
-    mut excluded: Vec<PathBuf>,
+    subpaths: Vec<PathBuf>,
 ) -> Result<Vec<(PathBuf, Root)>, Error> {
-    let hidden = (shared.imported.left_out.iter()).filter(|it| it.why == Why::Hidden);
-    excluded.extend(hidden.filter_map(|it| Some(it.path.strip_prefix(top).ok()?.to_owned())));
-    if excluded.is_empty() {
+    if subpaths.is_empty() {
         return Ok(Vec::new());
     }
-    let (store, cid, top) = (node.store().clone(), shared.ticket.cid, top.to_owned());
-    blocking(move || store.withdraw(&cid, &top, &excluded).while_doing(sharing)).await
+    let (store, top) = (node.store().clone(), top.to_owned());
+    blocking(move || store.withdraw(&cid, &top, &subpaths).while_doing(sharing)).await
 }
 
 impl Service {
     /// Records the current settings of the share `root`. It is unlisted until a request lists it
     /// again.
-    async fn persist_share(&self, root: Cid, request: &ShareRequest, excluded: Vec<Exclusion>) {
+    async fn persist_share(&self, root: Cid, request: &ShareRequest, omitted: Omitted) {
         // An `anywhere` node has a throwaway peer id, so its tickets do not survive a restart.
         let survives_restart = self.is_daemon && !self.node.is_anywhere();
         let scope = self.scope();
@@ -213,7 +226,7 @@ impl Service {
         let request = request.clone();
         self.persist(move |saved| {
             if !is_once {
-                excludes::record(saved, &request, &excluded);
+                excludes::record(saved, &request, &omitted);
             }
             saved.listed.retain(|offer| !offer.is(&root));
             let root = root.to_string();

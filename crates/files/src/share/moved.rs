@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use peerglass_store::internal::lasting_identity;
+use peerglass_store::internal::{lasting_identity, under};
 use peerglass_store::update::CONFLICT_LABEL;
 
-use super::listing::Exclusion;
+use super::listing::Omitted;
 use super::walk::walk;
 use crate::error::Error;
 use crate::patterns::{excluder, literal};
@@ -14,8 +14,11 @@ use crate::raw_path::RawPath;
 use crate::saved::Contents;
 use crate::stores::overlap;
 
-/// Records what identifies the entries that the share of `top` has `excluded`, and their folders.
-pub(super) fn remember(saved: &mut Contents, top: &Path, excluded: &[Exclusion]) {
+/// Records what identifies the entries that the share of `top` has excluded, and their folders.
+/// What it knew of the entries below the folders that it could not read stays.
+pub(super) fn remember(saved: &mut Contents, top: &Path, omitted: &Omitted) {
+    let Omitted { excluded, unread } = omitted;
+    follow_renamed_share(saved, top);
     let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(&it.subpath)));
     // A share above or below may still exclude what this one includes.
     let others = Vec::from_iter(saved.excludes.iter().filter_map(|(folder, patterns)| {
@@ -24,7 +27,10 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, excluded: &[Exclusion])
     }));
     let stays = |entry: &RawPath| {
         let entry = entry.path();
-        !entry.starts_with(top)
+        let Ok(subpath) = entry.strip_prefix(top) else {
+            return true;
+        };
+        unread.iter().any(|it| subpath.starts_with(it))
             || !new.contains(&entry) && others.iter().any(|it| it(&entry, !entry.is_file()))
     };
     saved.excluded.retain(|(entry, _)| stays(entry));
@@ -40,6 +46,21 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, excluded: &[Exclusion])
     saved.parents.extend(below.filter_map(identified));
 }
 
+/// Moves what is known of the entries of a share that was renamed to `top`.
+fn follow_renamed_share(saved: &mut Contents, top: &Path) {
+    let identity = lasting_identity(top);
+    let same = (saved.identities.iter()).find(|it| Some(&it.1) == identity.as_ref());
+    let Some(former) = same.map(|it| it.0.path()).filter(|it| it != top) else {
+        return;
+    };
+    let identified = saved.excluded.iter_mut().chain(&mut saved.parents);
+    for path in identified.map(|it| &mut it.0).chain(&mut saved.namesakes) {
+        if let Ok(subpath) = path.path().strip_prefix(&former) {
+            *path = RawPath::of(&under(top, subpath));
+        }
+    }
+}
+
 /// Returns patterns for the entries of `folder` that `patterns` miss, although they were excluded at
 /// another path, or would be if their folder had not moved.
 pub(super) fn patterns_for_moved(
@@ -47,6 +68,8 @@ pub(super) fn patterns_for_moved(
     patterns: &[String],
     saved: &Contents,
 ) -> Result<Vec<String>, Error> {
+    let mut saved = saved.clone();
+    follow_renamed_share(&mut saved, folder);
     let [entries, parents] = [&saved.excluded, &saved.parents].map(|it| departed(folder, it));
     if entries.is_empty() && parents.is_empty() {
         return Ok(Vec::new());

@@ -96,6 +96,9 @@ impl Update {
             proceed()?;
             if !path.ancestors().any(|up| self.left_out.contains_key(up)) {
                 let placed = self.place(path, source.as_deref());
+                if placed.is_err() {
+                    self.take_back_conflict(path);
+                }
                 self.skip_on_error(path, "replace", placed)?;
             }
         }
@@ -324,6 +327,16 @@ impl Update {
             }
         }
         Ok(())
+    }
+
+    /// Gives the receiver's entry its name back, if it was set aside for one that did not arrive.
+    fn take_back_conflict(&mut self, subpath: &Path) {
+        let path = under(&self.out, subpath);
+        if let Some(Change::Conflict(aside)) = self.changes.get(subpath)
+            && (self.operation.relocate(&path.with_file_name(aside), &path)).is_ok()
+        {
+            self.changes.remove(subpath);
+        }
     }
 
     fn record_content(&mut self, subpath: &Path, entry: &Entry) {

@@ -93,6 +93,8 @@ impl Record {
             return Ok(None);
         };
         self.intents.clear();
+        // An ordinary download may have recorded the same root, but left out what differed.
+        let has_changed_entries = bases.iter().any(|base| !base.intents.is_empty());
         for base in bases.into_iter().rev() {
             for (path, entry) in base.intents {
                 match entry {
@@ -104,7 +106,7 @@ impl Record {
             Arc::make_mut(&mut self.nodes).extend(Arc::unwrap_or_clone(base.nodes));
             (self.root, self.origin) = (base.root, base.origin);
         }
-        let version = delivered.filter(|_| delivered != self.root);
+        let version = delivered.filter(|_| has_changed_entries || delivered != self.root);
         // After several undos, it is still the newest version that the sender offers.
         self.undone = self.undone.or(version);
         self.save().map(|()| version)

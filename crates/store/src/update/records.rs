@@ -17,7 +17,7 @@ use super::record_format::{read_destination, read_root};
 use crate::displace::Bin;
 use crate::fields::path_bytes;
 use crate::own::RECORDS;
-use crate::paths::with_resolved_parent;
+use crate::paths::{with_resolved_parent, with_suffix};
 use crate::platform::lasting_identity;
 use crate::{Cid, HashKind, StorageError};
 
@@ -48,13 +48,18 @@ impl Records {
     #[must_use]
     pub fn load(&self, out: &Path) -> Record {
         let record = self.at(out);
-        // The bin of another copy that was here must not be undone with this copy's record.
-        let is_taken = || record.file.exists() && Bin::of(out).directory().is_some();
-        if record.identity == lasting_identity(&record.destination) || is_taken() {
+        if record.identity == lasting_identity(&record.destination) {
             return record;
         }
-        let moved = self.moved_to(out);
-        moved.map_or(record, |moved| self.relocate(moved, out))
+        let Some(moved) = self.moved_to(out) else {
+            return record;
+        };
+        if !record.is_empty() {
+            // Another copy was here, and will take its record and bin to wherever it is now.
+            let unused = self.unused_beside(&record.destination);
+            self.relocate(record, &unused);
+        }
+        self.relocate(moved, out)
     }
 
     /// Returns the version that was last delivered to `out`, without reading the whole record.
@@ -112,6 +117,14 @@ impl Records {
         let identity = Some(lasting_identity(&with_resolved_parent(out))?);
         let mut same = self.all().filter(|it| it.identity == identity);
         same.find(|it| lasting_identity(&it.destination) != identity)
+    }
+
+    fn unused_beside(&self, path: &Path) -> PathBuf {
+        let mut unused = path.to_owned();
+        while unused.exists() || self.has(&unused) || Bin::of(&unused).directory().is_some() {
+            unused = with_suffix(&unused, "~");
+        }
+        unused
     }
 
     fn relocate(&self, old: Record, out: &Path) -> Record {

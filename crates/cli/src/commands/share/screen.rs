@@ -204,7 +204,8 @@ fn report_earlier_versions(share: &Share, output: Output) {
     for cid in &share.earlier {
         output.warn(format_args!(
             "an earlier version of {} stays shared as it was, with all that was in it: \
-             `peerglass unshare {cid}` ends that, and any other share of the same content",
+             `peerglass unshare {cid}` ends that, also for followers, and any other share of the \
+             same content",
             one_line(&share.path)
         ));
     }
