@@ -43,7 +43,7 @@ pub(crate) struct Contents {
     /// The entries that those patterns have excluded, with what identifies each after a move.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) excluded: Vec<(RawPath, Vec<u8>)>,
-    /// The same for the folders that contain those entries.
+    /// The same for the folders above those entries.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) parents: Vec<(RawPath, Vec<u8>)>,
     /// The excluded entries whose names a shared entry has too.

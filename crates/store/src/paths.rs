@@ -85,9 +85,12 @@ pub(crate) fn is_directory(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|found| found.is_dir())
 }
 
+pub(crate) fn disk_of(directory: &Path) -> Option<u64> {
+    Some(identity(directory, &directory.metadata().ok()?)?.0)
+}
+
 pub(crate) fn is_mount_point(path: &Path) -> bool {
-    let disk = |path: &Path| Some(identity(path, &path.metadata().ok()?)?.0);
-    is_directory(path) && path.parent().is_none_or(|up| disk(up) != disk(path))
+    is_directory(path) && path.parent().is_none_or(|up| disk_of(up) != disk_of(path))
 }
 
 /// Returns whether the entry `name` of `directory` belongs to the file system, and not to a user.

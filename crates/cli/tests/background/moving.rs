@@ -194,6 +194,7 @@ fn an_exclusion_on_a_disk_outlasts_a_share_without_that_disk() {
     drop(plugged);
     share(&teacher, &["course"]).fails(1, &["its disk is not mounted"]);
     rename(teacher.path("course/week"), teacher.path("course/first")).unwrap();
+    share(&teacher, &["course"]);
     let mount_point = teacher.path("course/first/usb");
     let _plugged = Small::bind(&disk, &mount_point);
     assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 1);
@@ -218,4 +219,22 @@ fn an_edited_file_keeps_its_name_if_the_new_one_cannot_reach_its_disk() {
     let update = ["get", "--update", field(&shared, "ticket"), "-o", "course"];
     run(&pupil, &update).fails(1, &["another disk"]);
     assert_eq!(pupil.read("course/week/task"), b"mine");
+    pupil.run(&["undo", "course"]).fails(3, &[]);
+}
+
+#[test]
+fn sharing_last_years_folder_does_not_take_the_exclusions_of_its_successor_along() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for year in ["last", "next"] {
+        teacher.write("course/sheet", "1");
+        teacher.write("course/key/a", "secret");
+        share(&teacher, &["course", "--exclude=/key/"]).fine();
+        if year == "last" {
+            rename(teacher.path("course"), teacher.path(year)).unwrap();
+        }
+    }
+    share(&teacher, &["last"]).fine();
+    rename(teacher.path("course/key"), teacher.path("course/answers")).unwrap();
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 1);
 }

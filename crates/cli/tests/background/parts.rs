@@ -127,6 +127,15 @@ fn an_undone_version_is_held_although_an_ordinary_download_had_begun_it() {
     assert_eq!(pupil.json(&["undo", "--json", "course"])["is_held"], true);
     until("it is held", || kept(&pupil)[0]["problem"].is_string());
     assert_eq!(pupil.read("course/sheet"), b"week 1");
+
+    // Once the version is taken, undoing a mere overwrite holds nothing.
+    for flag in ["--update", "--overwrite"] {
+        keep(&pupil, &["teacher/course", flag, "-o", "course"]).fine();
+        wait_until_complete(&pupil);
+        pupil.write("course/slides", "mine");
+    }
+    assert_eq!(pupil.json(&["undo", "--json", "course"])["is_held"], false);
+    wait_until_complete(&pupil);
 }
 
 #[test]

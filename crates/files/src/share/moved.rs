@@ -40,7 +40,7 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, omitted: &Omitted) {
     let namesakes = excluded.iter().filter(|it| it.has_namesake);
     (saved.namesakes).extend(namesakes.map(|it| RawPath::of(&top.join(&it.subpath))));
     let entries = Vec::from_iter(saved.excluded.iter().map(|(entry, _)| entry.path()));
-    let parents = BTreeSet::from_iter(entries.iter().filter_map(|it| it.parent()));
+    let parents = BTreeSet::from_iter(entries.iter().flat_map(|it| it.ancestors().skip(1)));
     (saved.parents).retain(|(folder, _)| !folder.path().starts_with(top));
     let below = parents.into_iter().filter(|it| it.starts_with(top));
     saved.parents.extend(below.filter_map(identified));
@@ -49,10 +49,16 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, omitted: &Omitted) {
 /// Moves what is known of the entries of a share that was renamed to `top`.
 fn follow_renamed_share(saved: &mut Contents, top: &Path) {
     let identity = lasting_identity(top);
-    let same = (saved.identities.iter()).find(|it| Some(&it.1) == identity.as_ref());
-    let Some(former) = same.map(|it| it.0.path()).filter(|it| it != top) else {
+    let all = &saved.identities;
+    let Some((former, ..)) = all.iter().find(|it| Some(&it.1) == identity.as_ref()) else {
         return;
     };
+    // What is known of that path is of the folder that was last shared there.
+    let last = all.iter().rfind(|it| it.0 == *former).map(|it| &it.1);
+    let former = former.path();
+    if former == top || last != identity.as_ref() {
+        return;
+    }
     let identified = saved.excluded.iter_mut().chain(&mut saved.parents);
     for path in identified.map(|it| &mut it.0).chain(&mut saved.namesakes) {
         if let Ok(subpath) = path.path().strip_prefix(&former) {

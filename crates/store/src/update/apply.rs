@@ -14,7 +14,7 @@ use super::repositories::{is_git_index, repository_of};
 use super::scan::{KnownContent, matches_entry};
 use crate::download::{LeftOut, Reason, keep_restrictions, merge_mode, part_path};
 use crate::error::IoContext;
-use crate::paths::{exists, is_directory, is_reachable, under, with_suffix};
+use crate::paths::{disk_of, exists, is_directory, is_reachable, under, with_suffix};
 use crate::platform::{sync_directory, sync_disk};
 use crate::tree::{Entry, Kind, Nodes};
 use crate::{Download, Metadata, StorageError, private};
@@ -96,9 +96,6 @@ impl Update {
             proceed()?;
             if !path.ancestors().any(|up| self.left_out.contains_key(up)) {
                 let placed = self.place(path, source.as_deref());
-                if placed.is_err() {
-                    self.take_back_conflict(path);
-                }
                 self.skip_on_error(path, "replace", placed)?;
             }
         }
@@ -199,7 +196,7 @@ impl Update {
             None => {
                 let from = under(&self.staging.output(), subpath);
                 from.symlink_metadata()?;
-                let change = self.make_way(subpath)?.unwrap_or(Change::Added);
+                let change = self.make_way_for(&from, subpath)?.unwrap_or(Change::Added);
                 let to = under(&self.out, subpath);
                 if change == Change::Replaced {
                     let old = self.record.entries.get(subpath);
@@ -235,7 +232,7 @@ impl Update {
         let cached = self.record.cached.remove(source);
         let is_unchanged = cached.is_some_and(|cached| cached.is_current(&from));
         let to = under(&self.out, subpath);
-        let change = self.make_way(subpath)?;
+        let change = self.make_way_for(&from, subpath)?;
         if change == Some(Change::Replaced) {
             self.operation.remove(&to)?;
         }
@@ -248,6 +245,15 @@ impl Update {
             self.record_content(subpath, entry);
         }
         Ok(())
+    }
+
+    /// As [`Update::make_way`], but changes nothing if no rename can bring `new` there.
+    fn make_way_for(&mut self, new: &Path, subpath: &Path) -> io::Result<Option<Change>> {
+        let path = under(&self.out, subpath);
+        if new.parent().and_then(disk_of) != path.parent().and_then(disk_of) {
+            return Err(ErrorKind::CrossesDevices.into());
+        }
+        self.make_way(subpath)
     }
 
     /// Sets aside an entry of the receiver's at `subpath`. Returns what placing a new entry there
@@ -327,16 +333,6 @@ impl Update {
             }
         }
         Ok(())
-    }
-
-    /// Gives the receiver's entry its name back, if it was set aside for one that did not arrive.
-    fn take_back_conflict(&mut self, subpath: &Path) {
-        let path = under(&self.out, subpath);
-        if let Some(Change::Conflict(aside)) = self.changes.get(subpath)
-            && (self.operation.relocate(&path.with_file_name(aside), &path)).is_ok()
-        {
-            self.changes.remove(subpath);
-        }
     }
 
     fn record_content(&mut self, subpath: &Path, entry: &Entry) {

@@ -94,7 +94,8 @@ impl Record {
         };
         self.intents.clear();
         // An ordinary download may have recorded the same root, but left out what differed.
-        let has_changed_entries = bases.iter().any(|base| !base.intents.is_empty());
+        let mut earlier = bases.iter().flat_map(|base| &base.intents);
+        let has_changed_entries = earlier.any(|(path, old)| self.entries.get(path) != old.as_ref());
         for base in bases.into_iter().rev() {
             for (path, entry) in base.intents {
                 match entry {

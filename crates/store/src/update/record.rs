@@ -155,7 +155,8 @@ impl Record {
             self.origin = origin;
         }
         self.origin.part = part;
-        self.undone.take_if(|_| self.root != Some(tree.root));
+        self.undone
+            .take_if(|it| *it == tree.root || self.root != Some(tree.root));
         self.leftovers
             .retain(|path, _| !self.entries.contains_key(path));
         self.originals
