@@ -34,6 +34,7 @@ _CHANNEL = "__peerglass_channel__"
 _CACHE, _TESTS = type(functools.cache(len)), ("IS_OP", "COMPARE_OP", "CONTAINS_OP")
 _CODE, _LOADS = Owner | ModuleType, ("LOAD_ATTR", "LOAD_METHOD")
 _MAX_HELD, _MAX_REACHED, _VERSIONS = 200, 50_000, count()
+_HEAP_TYPE = 1 << 9
 _REFLECTION = {"globals", "eval", "exec", "import_module", "__import__", "modules"}
 """Code with these names can read any variable."""
 _HOLDERS = (tuple, list, dict, property, functools.partial, MethodType, type(len), type([].__len__))
@@ -107,7 +108,9 @@ def used_by(classes: Sequence[Owner]) -> dict[Owner, dict[str, Any]]:
 def code_in(value: Any, modules: set[str]) -> list[Owner]:
     """Returns the classes and functions whose code may run when `value` is used."""
     functions = (it for it in _held(value, modules) if type(it) is FunctionType)
-    return [*(value if isinstance(value, type) else type(value)).__mro__, *functions]
+    # A class from `exec` can share the module `builtins` with the types that are written in C.
+    bases = (value if isinstance(value, type) else type(value)).__mro__
+    return [*(it for it in bases if it.__flags__ & _HEAP_TYPE), *functions]
 
 
 def _held(value: Any, modules: set[str]) -> list[Any]:
