@@ -130,6 +130,7 @@ async def expects_assertions(_: object) -> None:
     with pytest.raises(AssertionError):
         await asyncio.gather(write(), write())
     assert all(await asyncio.gather(refuse(), write(), return_exceptions=True))
+    assert await asyncio.gather(write(), return_exceptions=True) != [None]
 
 
 @pytest.mark.parametrize("handler", [wraps, expects_assertions])

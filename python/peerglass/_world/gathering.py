@@ -65,6 +65,7 @@ class _Results(list[Any]):
     __getitem__ = _retrieving(list.__getitem__)
     __contains__ = _retrieving(list.__contains__)
     __eq__ = _retrieving(list.__eq__)
+    __ne__ = _retrieving(list.__ne__)
     __repr__ = _retrieving(list.__repr__)
     __add__ = _retrieving(list.__add__)
     __radd__ = _retrieving(lambda *_: NotImplemented)
