@@ -58,7 +58,7 @@ class Resources:
         for descriptor, locked in list(self.descriptors.items()):
             if locked in self.locked_files and _lockers.get(descriptor) is self:
                 _unlock(descriptor, locked)
-        # This comes later, because it duplicates descriptors in the name of whoever is running.
+        # This comes later, because the descriptors that it duplicates belong to the running peer.
         for file in self.files:
             _discard_buffer(file)
         for connection in self.sockets:
