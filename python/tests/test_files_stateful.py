@@ -75,6 +75,22 @@ def test_an_update_of_a_renamed_copy_is_undone_under_its_first_name() -> None:
     check([{"do": "share"}, {"do": "get"}, *revision, update])
 
 
+@pytest.mark.long
+def test_the_repository_that_another_share_has_left_is_not_merged_with_a_new_one() -> None:
+    check(
+        [
+            {"do": "write", "user": "anna", "file": ".git/HEAD"},
+            {"do": "share"},
+            {"do": "get"},
+            {"do": "share", "sender": "ben"},
+            {"do": "keep", "sender": "ben", "overwrite": True},
+            {"do": "calm"},
+            {"do": "write", "user": "ben", "file": ".git/HEAD"},
+            {"do": "share", "sender": "ben"},
+        ]
+    )
+
+
 def test_shrinking_leaves_only_the_steps_and_arguments_that_a_failure_needs() -> None:
     def fails(steps: list[Step]) -> bool:
         return {3, 17, 18} <= {it.get("ms") for it in steps}

@@ -24,6 +24,20 @@ impl<'a> Small<'a> {
             .then_some(Self(at))
     }
 
+    /// Mounts a disk at each of `paths`, with one command, so that they have one creation time.
+    pub(crate) fn mount_at_once(paths: &'a [std::path::PathBuf]) -> Option<Vec<Self>> {
+        let mut lines = Vec::new();
+        for path in paths {
+            std::fs::create_dir_all(path).unwrap();
+            lines.push(format!("tmpfs {} tmpfs size=64k\n", path.display()));
+        }
+        let table = paths[0].with_extension("fstab");
+        std::fs::write(&table, lines.concat()).unwrap();
+        let mounted = Command::new("mount").arg("-aT").arg(table).output();
+        let disks = Vec::from_iter(paths.iter().map(|it| Self(it)));
+        mounted.ok()?.status.success().then_some(disks)
+    }
+
     /// Mounts the disk at `from` on the directory `at` too.
     pub(crate) fn bind(from: &Path, at: &'a Path) -> Self {
         let mounted = Command::new("mount")

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use data_encoding::HEXLOWER;
 
 use crate::HashKind;
-use crate::platform::{identity, longest_name};
+use crate::platform::{identity, longest_name, mount_id};
 
 /// Joins `subpath` to `base`.
 #[must_use]
@@ -51,6 +51,12 @@ pub(crate) fn hidden_beside(path: &Path, suffix: &str) -> PathBuf {
     with_suffix(&path.with_file_name(hidden), suffix)
 }
 
+/// Returns `path` without symbolic links, or as it is if it does not exist.
+#[must_use]
+pub fn resolved(path: &Path) -> PathBuf {
+    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+}
+
 /// Returns the absolute `path`, with the symbolic links above it resolved.
 pub(crate) fn with_resolved_parent(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
@@ -85,8 +91,10 @@ pub(crate) fn is_directory(path: &Path) -> bool {
     path.symlink_metadata().is_ok_and(|found| found.is_dir())
 }
 
-pub(crate) fn disk_of(directory: &Path) -> Option<u64> {
-    Some(identity(directory, &directory.metadata().ok()?)?.0)
+/// Returns the device and the mount of `directory`. A rename can leave neither.
+pub(crate) fn disk_of(directory: &Path) -> Option<(u64, Option<u64>)> {
+    let (device, _) = identity(directory, &directory.metadata().ok()?)?;
+    Some((device, mount_id(directory)))
 }
 
 pub(crate) fn is_mount_point(path: &Path) -> bool {

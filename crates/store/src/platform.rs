@@ -296,17 +296,44 @@ pub(crate) fn identity(path: &Path, found: &Metadata) -> Option<(u64, u64)> {
 pub fn lasting_identity(path: &Path) -> Option<Vec<u8>> {
     let found = path.symlink_metadata().ok()?;
     let (_, number) = identity(path, &found)?;
-    if cfg!(windows) {
-        // The creation time is unusable: a new file inherits that of a just-deleted file of the
-        // same name (file system tunneling).
-        return Some(number.to_be_bytes().to_vec());
+    let mut bytes = number.to_be_bytes().to_vec();
+    // On Windows, a new file inherits the creation time of a just-deleted file of the same name.
+    if !cfg!(windows) {
+        let created = found.created().ok()?.duration_since(std::time::UNIX_EPOCH);
+        bytes.extend(created.ok()?.as_nanos().to_be_bytes());
     }
-    let created = found
-        .created()
-        .ok()?
-        .duration_since(std::time::UNIX_EPOCH)
-        .ok()?;
-    Some([&number.to_be_bytes()[..], &created.as_nanos().to_be_bytes()].concat())
+    // The roots of two disks have the same number, and often the same time.
+    bytes.extend(
+        disk_rooted_at(path, number)
+            .into_iter()
+            .flat_map(u64::to_be_bytes),
+    );
+    Some(bytes)
+}
+
+/// Returns the id of the file system whose root is at `path`, and has the inode `number`.
+fn disk_rooted_at(path: &Path, number: u64) -> Option<u64> {
+    let _ = (path, number);
+    #[cfg(any(target_os = "linux", target_os = "android"))]
+    return (number <= 2 && crate::paths::is_mount_point(path))
+        .then(|| Some(rustix::fs::statvfs(path).ok()?.f_fsid))?;
+    #[cfg(windows)]
+    return (path.parent().is_none()).then(|| Some(windows::identity(path)?.0))?;
+    #[cfg(not(any(target_os = "linux", target_os = "android", windows)))]
+    None
+}
+
+/// Returns what distinguishes two mounts of one disk, if the system has that.
+pub(crate) fn mount_id(path: &Path) -> Option<u64> {
+    let _ = path;
+    #[cfg(target_os = "linux")]
+    return {
+        use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
+        let found = statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID);
+        found.ok().map(|it| it.stx_mnt_id)
+    };
+    #[cfg(not(target_os = "linux"))]
+    None
 }
 
 /// Returns whether `path` belongs to none of this user, the owner of its directory and the owner of

@@ -226,6 +226,7 @@ class Classroom:
             # The user gives the copy another origin.
             kept.reached = None
         before = self._tree(receiver, copy)
+        model.was_overwritten |= bool(options.get("overwrite"))
         try:
             if kill_ms is not None:
                 return machine.crash_during_get(kill_ms / 1000, source, model.path, options)
@@ -279,6 +280,7 @@ class Classroom:
                 self.followed.add((receiver, sender))
             source = version.share.ticket if ticket else f"{sender}/{Path(folder).name}"
             handle.get(source, model.path, keep=True, **options)
+        model.was_overwritten |= bool(options.get("overwrite"))
         model.kept = Subscription(sender, version if ticket else None, options.get("only"))
 
     def undo(self, receiver: str = CARL, copy: str = MATHS) -> None:
@@ -401,7 +403,7 @@ class Classroom:
         versions = [it for it in model.kept.acceptable(publisher) if it.share.cid == states[0].cid]
         if not versions:
             return f"does not have the current version of its folder: {states}"
-        if paths := model.outdated(self._tree(receiver, copy), versions[-1]):
+        if paths := model.outdated(self._tree(receiver, copy), versions[-1], publisher):
             return f"is reported as complete, but differs in {paths}: {states}"
         model.kept.reached = versions[-1]
         return None

@@ -132,12 +132,19 @@ class Copy:
     path: Path
     kept: Subscription | None = None
     was_downloaded: bool = False
+    was_overwritten: bool = False
     edits: dict[str, int] = field(default_factory=dict)
     """For each path that the user has changed, the number of contents at that time."""
 
-    def outdated(self, tree: Tree, version: Version) -> list[str]:
+    def outdated(self, tree: Tree, version: Version, publisher: Publisher) -> list[str]:
         """Returns the paths that differ from `version`, although the user is not the cause."""
         assert self.kept
+        history = (it.contents for it in publisher.versions if it.folder == version.folder)
+        known = {content for it in history for content in it.values()}
+        # An overwrite removes nothing, so another share's repository becomes the user's.
+        has_other_repository = self.was_overwritten and any(
+            path.startswith(".git/") and content not in known for path, content in tree.items()
+        )
         wanted = version.contents
         earlier = self.kept.reached.contents if self.kept.reached else {}
         return [
@@ -145,6 +152,7 @@ class Copy:
             for path, content in (earlier | wanted).items()
             if tree.get(path) != wanted.get(path)
             and fnmatchcase(path, self.kept.only or "*")
+            and not (has_other_repository and path.startswith(".git/"))
             and not self.is_edited(path, since=serial(content) if path in wanted else -1)
         ]
 

@@ -126,7 +126,8 @@ fn the_files_of_a_disk_that_is_not_mounted_have_not_been_deleted() {
     drop(disk);
     for week in ["week 22", "week 333"] {
         teacher.write("course/sheet", week);
-        share(&teacher, &["course"]).fails(1, &["videos", "its disk is not mounted"]);
+        let shared = share(&teacher, &["course"]).fine().json();
+        assert!(field(&shared["left_out"][0], "why").contains("its disk is not mounted"));
         update(&teacher, &pupil, "course");
         assert_eq!(pupil.read("course/sheet"), week.as_bytes());
         assert_eq!(pupil.read("course/videos/1"), b"video");
@@ -135,6 +136,53 @@ fn the_files_of_a_disk_that_is_not_mounted_have_not_been_deleted() {
     share(&teacher, &["course"]).fine();
     update(&teacher, &pupil, "course");
     assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_bind_mount_of_the_same_disk_is_a_disk_of_its_own() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let probe = teacher.path("probe");
+    if Small::mount(&probe, 64).is_none() {
+        return test_support::skip(WHY);
+    }
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    let (videos, copy) = (teacher.path("course/videos"), pupil.path("course"));
+    for folder in [&videos, &copy, &pupil.path("volume")] {
+        fs::create_dir(folder).unwrap();
+    }
+    teacher.write("recorded/1", "video");
+    let plugged = Small::bind(&teacher.path("recorded"), &videos);
+    let _volume = Small::bind(&pupil.path("volume"), &copy);
+    update(&teacher, &pupil, "course");
+    drop(plugged);
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "course");
+    assert_eq!(pupil.read("course/sheet"), b"the second week");
+    assert_eq!(pupil.read("course/videos/1"), b"video");
+    pupil.run(&["undo", "course"]).fine();
+    assert_eq!(pupil.read("course/sheet"), b"week 1");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn disks_that_were_made_together_have_patterns_of_their_own() {
+    use crate::full_disk::{Small, WHY};
+    let teacher = Home::new();
+    let names = ["a", "b", "c"];
+    let paths = names.map(|it| teacher.path(it));
+    let Some(_disks) = Small::mount_at_once(&paths) else {
+        return test_support::skip(WHY);
+    };
+    let _daemon = node(&teacher, &[]);
+    for disk in names {
+        for file in names {
+            teacher.write(&format!("{disk}/{file}"), "1");
+        }
+        let shared = share(&teacher, &[disk, "--exclude", disk]).fine();
+        assert_eq!(shared.json()["bytes"], 2, "{disk}");
+    }
 }
 
 #[test]
@@ -192,7 +240,7 @@ fn an_exclusion_on_a_disk_outlasts_a_share_without_that_disk() {
     let plugged = Small::bind(&disk, &mount_point);
     share(&teacher, &["course", "--exclude=/week/usb/grades"]).fine();
     drop(plugged);
-    share(&teacher, &["course"]).fails(1, &["its disk is not mounted"]);
+    share(&teacher, &["course"]).fine();
     rename(teacher.path("course/week"), teacher.path("course/first")).unwrap();
     share(&teacher, &["course"]);
     let mount_point = teacher.path("course/first/usb");

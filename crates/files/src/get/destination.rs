@@ -116,7 +116,7 @@ impl Policy {
         let records = self.records.clone();
         blocking(move || {
             Ok(Destination {
-                record: records.load(&out),
+                record: records.follow(&out).load(&out),
                 mark: Bin::of(&out).mark(),
                 out,
                 hashed,

@@ -185,7 +185,7 @@ pub(crate) async fn import_share(
     };
     let omitted = Omitted {
         excluded: decisions.exclusions(),
-        unread: left_out(Why::is_failure),
+        unread: left_out(|why| why.is_failure() || matches!(why, Why::Unreadable(_))),
     };
     (service.persist_share(shared.ticket.cid, request, omitted)).await;
     let private = [

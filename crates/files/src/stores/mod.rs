@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use peerglass_store::disk::{Root, lost_blocks};
+pub(crate) use peerglass_store::internal::resolved;
 use peerglass_store::{Cid, DiskStore, OpenError, parse_cid};
 
 use self::entry::{Entry, entries};
@@ -194,11 +195,6 @@ pub(crate) fn warn_of_lost_index(dir: &DataDir) {
             name(&place)
         ));
     }
-}
-
-/// Returns `path` without symbolic links, or as it is if it does not exist.
-pub(crate) fn resolved(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| path.to_owned())
 }
 
 /// Returns whether one path is, or is inside, the other.

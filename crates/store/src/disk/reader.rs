@@ -71,7 +71,7 @@ impl DiskStore {
             return self.find(cid).map(|local| (local, None));
         };
         if matches!(place, Location::Place { size, .. } if size <= small) {
-            if let Ok(data) = self.read_at(cid, place) {
+            if let Ok(data) = self.read_at(cid, &place) {
                 return Ok((Local::of(cid, &data), Some(data)));
             }
         } else if let Some(size) = size_without_reading(&place).filter(|_| cid.codec() == RAW) {
@@ -89,7 +89,7 @@ impl DiskStore {
             let places = self.inner.index.places(cid, limit)?;
             let is_exhausted = places.len() < limit;
             for place in places {
-                let error = match self.read_at(cid, place.clone()) {
+                let error = match self.read_at(cid, &place) {
                     Ok(data) => return Ok(data),
                     Err(error) => error,
                 };
@@ -139,7 +139,7 @@ impl DiskStore {
             if !is_eligible(&location) {
                 return None;
             }
-            match self.read_at(cid, location) {
+            match self.read_at(cid, &location) {
                 Ok(data) => Some(data),
                 Err(error) => {
                     first_error.get_or_insert(error);
@@ -169,14 +169,14 @@ impl DiskStore {
         Ok(None)
     }
 
-    fn read_at(&self, cid: &Cid, location: Location) -> Result<Bytes, ReadError> {
+    fn read_at(&self, cid: &Cid, location: &Location) -> Result<Bytes, ReadError> {
         match location {
-            Location::Inline(data) if verify(cid, &data).is_ok() => Ok(data),
+            Location::Inline(data) if verify(cid, data).is_ok() => Ok(data.clone()),
             Location::Inline(_) => Err(self.damaged(cid)),
-            Location::Flat(stored_cid, size) => self.read_flat(&stored_cid, size),
+            Location::Flat(stored_cid, size) => self.read_flat(stored_cid, *size),
             Location::Place {
                 file, offset, size, ..
-            } => read_place(cid, &file, offset, size),
+            } => read_place(cid, file, *offset, *size),
         }
     }
 

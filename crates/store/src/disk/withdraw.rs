@@ -11,6 +11,7 @@ use std::sync::PoisonError;
 use super::DiskStore;
 use super::index::Op;
 use super::record::{Root, RootKind};
+use crate::paths::resolved;
 use crate::{Cid, StorageError, export};
 
 /// Entries of a share that other roots have, each with such a root.
@@ -41,7 +42,6 @@ impl DiskStore {
         top: &Path,
         subpaths: &[PathBuf],
     ) -> Result<(Held, Vec<Op>), StorageError> {
-        let resolved = |path: &Path| path.canonicalize().unwrap_or_else(|_| path.to_owned());
         let mut others = self.roots()?;
         others.retain(|it| it.kind != RootKind::Pinned && (it.cid != *cid || it.path != top));
         let others = Vec::from_iter(others.iter().map(|it| (resolved(&it.path), it)));

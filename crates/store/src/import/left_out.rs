@@ -73,8 +73,8 @@ fn unreadable(kind: &ErrorKind, f: &mut fmt::Formatter<'_>) -> fmt::Result {
 }
 
 impl Why {
-    /// A mount point without its disk. Linux reports the same error for a FUSE server that is gone.
-    pub(crate) const UNMOUNTED: Self = Self::Unreadable(ErrorKind::NotConnected);
+    /// A mount point without its disk. A read that fails with this kind is [`Why::Vanished`].
+    pub(crate) const UNMOUNTED: Self = Self::Unreadable(ErrorKind::NotFound);
 
     /// Returns whether the entry should have been imported but could not be.
     #[must_use]
@@ -82,7 +82,7 @@ impl Why {
         matches!(
             self,
             Why::Vanished | Why::Changed | Why::Name | Why::TooDeep | Why::Unreadable(_)
-        )
+        ) && self != Why::UNMOUNTED
     }
 
     /// Classifies an error that occurred while reading an entry.

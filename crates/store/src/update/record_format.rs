@@ -72,6 +72,8 @@ impl Record {
         if let Some(root) = self.root {
             put(2, &root.to_bytes())?;
         }
+        // Before the long fields, for `early_field`.
+        put(8, &self.encode_history())?;
         for (path, entry) in &self.entries {
             put(3, &encode_entry(path, Some(entry)))?;
         }
@@ -93,7 +95,6 @@ impl Record {
         for path in &self.originals {
             put(7, &encode_entry(path, None))?;
         }
-        put(8, &self.encode_history())?;
         for (path, entry) in &self.leftovers {
             put(9, &encode_entry(path, Some(entry)))?;
         }
@@ -215,6 +216,11 @@ pub(super) fn read_destination(file: &Path) -> Option<PathBuf> {
 /// Returns the root of the record in `file`, without reading all of it.
 pub(super) fn read_root(file: &Path) -> Option<Cid> {
     cid_from_bytes(&early_field(file, 2)?).ok()
+}
+
+/// Returns the identity of the destination of the record in `file`, without reading all of it.
+pub(super) fn read_identity(file: &Path) -> Option<Vec<u8>> {
+    Some(Fields::of(&early_field(file, 8)?)?.bytes(5)?.to_vec())
 }
 
 /// Returns a field from the start of the record in `file`, whose checksum is not verified.

@@ -13,7 +13,7 @@ use data_encoding::HEXLOWER;
 
 use super::expiry::expire;
 use super::record::Record;
-use super::record_format::{read_destination, read_root};
+use super::record_format::{read_destination, read_identity, read_root};
 use crate::displace::Bin;
 use crate::fields::path_bytes;
 use crate::own::RECORDS;
@@ -43,23 +43,24 @@ impl Records {
 
     /// Returns the record of `out`. One that is missing, damaged or of a later version is empty,
     /// which makes an update keep every file.
-    ///
-    /// If the copy was moved to `out`, its record and its bin are moved there too.
     #[must_use]
     pub fn load(&self, out: &Path) -> Record {
-        let record = self.at(out);
-        if record.identity == lasting_identity(&record.destination) {
-            return record;
+        let read = Record::read(self.empty(out).file);
+        read.unwrap_or_else(|| self.empty(out))
+    }
+
+    /// If a copy was moved to `out`, moves its record and its bin there too.
+    pub fn follow(&self, out: &Path) -> &Self {
+        if let Some(moved) = self.moved_to(out) {
+            let earlier = self.load(out);
+            if !earlier.is_empty() {
+                // Another copy was here, and will take its record and bin to wherever it is now.
+                let unused = self.unused_beside(&earlier.destination);
+                self.relocate(earlier, &unused);
+            }
+            self.relocate(moved, out);
         }
-        let Some(moved) = self.moved_to(out) else {
-            return record;
-        };
-        if !record.is_empty() {
-            // Another copy was here, and will take its record and bin to wherever it is now.
-            let unused = self.unused_beside(&record.destination);
-            self.relocate(record, &unused);
-        }
-        self.relocate(moved, out)
+        self
     }
 
     /// Returns the version that was last delivered to `out`, without reading the whole record.
@@ -73,7 +74,7 @@ impl Records {
     pub fn copy_with<'a>(&self, path: &'a Path) -> Option<&'a Path> {
         path.ancestors().skip(1).find(|copy| {
             let subpath = path.strip_prefix(copy).unwrap_or(path);
-            self.at(copy).entries.contains_key(subpath)
+            self.load(copy).entries.contains_key(subpath)
         })
     }
 
@@ -94,7 +95,7 @@ impl Records {
                 && path.parent().is_some_and(Path::is_dir)
         };
         let mut bins = BTreeMap::new();
-        for record in self.all() {
+        for record in self.files().filter_map(Record::read) {
             let bin = Bin::of(&record.destination);
             expire(&bin, now);
             if bin.size().0 > 0 {
@@ -107,15 +108,15 @@ impl Records {
         bins.into_values().collect()
     }
 
-    pub(super) fn at(&self, out: &Path) -> Record {
-        let read = Record::read(self.empty(out).file);
-        read.unwrap_or_else(|| self.empty(out))
-    }
-
     /// Returns the record of the copy that has left its path, and is now at `out`.
     fn moved_to(&self, out: &Path) -> Option<Record> {
-        let identity = Some(lasting_identity(&with_resolved_parent(out))?);
-        let mut same = self.all().filter(|it| it.identity == identity);
+        let here = self.empty(out);
+        let identity = Some(lasting_identity(&here.destination)?);
+        let is_same = |file: &PathBuf| read_identity(file) == identity;
+        if is_same(&here.file) {
+            return None;
+        }
+        let mut same = self.files().filter(is_same).filter_map(Record::read);
         same.find(|it| lasting_identity(&it.destination) != identity)
     }
 
@@ -127,7 +128,7 @@ impl Records {
         unused
     }
 
-    fn relocate(&self, old: Record, out: &Path) -> Record {
+    fn relocate(&self, old: Record, out: &Path) {
         let (old_file, old_bin) = (old.file.clone(), Bin::of(&old.destination));
         let Record {
             file, destination, ..
@@ -144,11 +145,6 @@ impl Records {
         if !old_bin.move_to(&Bin::of(out)) {
             let _ = self.add_bin(&old_bin);
         }
-        new
-    }
-
-    fn all(&self) -> impl Iterator<Item = Record> {
-        self.files().filter_map(Record::read)
     }
 
     pub(super) fn destinations(&self) -> impl Iterator<Item = PathBuf> {

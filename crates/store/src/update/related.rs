@@ -20,7 +20,7 @@ impl Records {
         let paths = self
             .destinations()
             .filter(|it| *it != here && is_related(it));
-        let mut later = Vec::from_iter(paths.map(|it| self.at(&it)));
+        let mut later = Vec::from_iter(paths.map(|it| self.load(&it)));
         later.retain(|it| it.saved_at() >= record.saved_at());
         // The first version of each file counts.
         later.sort_by_cached_key(|it| Reverse(it.saved_at()));

@@ -49,7 +49,7 @@ pub struct Undone {
 pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError> {
     let copy = bin.copy();
     // The bin of a moved copy arrives with its record.
-    drop(records.load(copy));
+    records.follow(copy);
     // Staging excludes updates, but needs a directory that a mistyped path lacks.
     let _staging = bin.directory().map(|_| Staging::open(copy)).transpose()?;
     let Some(mut journal) = last_to_undo(bin)? else {
