@@ -1,6 +1,7 @@
 """A clock of the system is a gap if a handler reads it, and only then."""
 
 import sys
+import time
 from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Any
@@ -12,7 +13,7 @@ from assignments import append, graded, warm
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
 
 SOURCE = """
-import dataclasses, datetime, functools, random, sys, threading, time, uuid
+import dataclasses, datetime, functools, random, sys, threading, time, types, uuid
 from time import monotonic as ticks
 import peerglass as pg
 
@@ -23,6 +24,14 @@ class Stamped:
 @pg.message
 class Note:
     at: float = dataclasses.field(default_factory=time.time)
+
+class Settings:
+    def __init__(self):
+        self.clock, self.stamp = time.time, functools.partial(time.strftime, "%X")
+
+SETTINGS, CLOCKS, bound = Settings(), {{"wall": time.time}}, functools.partial(time.time)
+NAMES, other = types.SimpleNamespace(now=datetime.datetime.now), types.ModuleType("other")
+other.clock = time.time
 
 def stamps():
     yield 0
@@ -44,6 +53,8 @@ READS = [
     *(f"debug and {name}()" for name in ("self.clock", "Echo.clock", "getattr(self, 'static')")),
     *(f"debug and {name}()" for name in ("datetime.datetime.now", "uuid.uuid4", "random.Random")),
     "debug and functools.partial(time.time)()",
+    *(f"debug and {name}()" for name in ("bound", "SETTINGS.clock", "SETTINGS.stamp")),
+    *(f"debug and {name}()" for name in ("CLOCKS['wall']", "NAMES.now", "other.clock")),
     "debug and (lambda: default())()",
     "(alias if debug else int)()",
     "Stamped() if debug else Stamped(0)",
@@ -62,7 +73,7 @@ def check(line: str, debug: bool) -> pg.Found:
         patch.setitem(sys.modules, "logged", module)
         exec(SOURCE.format(line), vars(module))
         found = pg.Scenario(module.Echo, peers=1, asks=[pg.ask(0, debug)]).check(0)
-    assert vars(module.Echo)["clock"] is module.time.time
+    assert vars(module.Echo)["clock"] is module.bound.func is module.SETTINGS.clock is time.time
     return found
 
 
@@ -71,6 +82,23 @@ def test_a_clock_is_a_gap_only_if_it_is_read(line: str) -> None:
     assert check(line, debug=False).gaps == ()
     found = check(line, debug=True)
     assert found and not found.complete and "the system" in found.gaps[-1]
+
+
+class Slots:
+    __slots__ = ("clock",)
+
+    def __init__(self, clock: Any) -> None:
+        self.clock = clock
+
+
+@pytest.mark.parametrize("holder", [(time.time,), Slots(time.time)], ids=["tuple", "slots"])
+def test_a_clock_that_cannot_be_watched_is_a_gap(holder: Any) -> None:
+    class Holds(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.is_late = (holder.clock if isinstance(holder, Slots) else holder[0])() > 0
+
+    (gap,) = pg.Scenario(Holds, peers=1).check(0).gaps
+    assert "`holder` holds `time.time`" in gap
 
 
 def test_a_debugger_still_gets_its_events() -> None:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections import Counter
 from pathlib import Path
 from types import ModuleType
@@ -19,13 +20,13 @@ from test_search_styles import ELECTION, SCENARIO, STYLES, imported
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
 
 USES = """
-import functools, time
+import functools, logging, sys, time
 import peerglass as pg
 LOG, SEEN, CALLS, OTHER = [0], {{0: 0}}, {{0: print}}, []
 
 class Journal:
     def info(self, value): self.value = getattr(self, "value", ()), value
-    write = add = update = join = info
+    write = add = update = join = step = error = info
     def open(self): return self
     def beat(self, time): BEATS.append(time)
 
@@ -57,6 +58,16 @@ class Uses(pg.Protocol):
     def note(self, value): BEATS = self.times = []; BEATS.append(value)
     def echo(self, value): print(value); return value
     taken = property(lambda self: self.free.pop())
+    journal = property(lambda self: Journal() if self else logging.getLogger())
+    def first(self, time, line=0, spare=0): self.error(time > 0); print(line, spare)
+    def last(self, line=0, time=0, spare=0): self.error(time > 0); print(line, spare)
+    static, given = staticmethod(last), functools.partial(last, Journal(), 0)
+    def into(self, out, time): out.write(time)
+    def steps(self, ctx, time): ctx.step(time)
+    def instead(self, out, time): out = Journal(); out.write(time)
+    def either(self, time): out = Journal() if self else sys.stdout; out.write(time)
+    def store(self, time):
+        with open("file", "w") as it: it.write(str(time))
     def renew(self, cx):
         for _ in "a":
             self.value = cx.now
@@ -131,6 +142,23 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("time.time", "print(1); self.is_late = time.time() > 0"),
         ("time.time", "self.alarm(time.time(), 'full')"),
         ("time.time", "self.save(time.time())"),
+        ("time.time", "self.journal.info(time.time())"),
+        ("time.time", "self.first(time.time(), 0)"),
+        ("time.time", "self.first(time.time(), 1 if self else 0)"),
+        ("time.time", "self.first(line=0, time=time.time())"),
+        ("time.time", "self.first(*[time.time()], 0)"),
+        ("time.time", "Uses.first(self, time.time())"),
+        ("time.time", "self.last(*[0], time.time())"),
+        ("time.time", "self.last(time=time.time())"),
+        ("time.time", "zero, now = 0, 0; now = time.time(); self.last(zero, now + 1)"),
+        ("time.time", "self.static(self, 0, time.time())"),
+        ("time.time", "Uses.given(time.time())"),
+        ("time.time", "self.into(Journal(), time.time())"),
+        ("time.time", "self.into(Journal() or sys.stdout, time.time())"),
+        ("time.time", "self.steps(Journal(), time.time())"),
+        ("time.time", "self.instead(sys.stdout, time.time())"),
+        ("time.time", "self.either(time.time())"),
+        ("time.time", "self.store(time.time())"),
         ("time.time", "print(self.join(time.time()))"),
         ("time.time", "print(NODES[0].join(time.time()))"),
         ("time.time", "ctx = Journal(); ctx.step = self.join; ctx.step(time.time())"),
@@ -262,7 +290,7 @@ def test_a_wrapper_may_replace_the_clock_of_a_library(
 
 
 HIDDEN = """
-import functools, itertools
+import functools, io, itertools
 import peerglass as pg
 {head}
 
@@ -273,6 +301,8 @@ class Draws(pg.Protocol):
 lab = pg.Scenario(Draws, peers=1, asks=[pg.ask(0, 0)])
 """
 IDS = "iter(range(10**9))"
+WRITTEN = "with open('ids', 'w') as it: it.write('1\\n' * 10**5)\n"
+CACHED = "class Ids: all = functools.cached_property(lambda _: "
 
 
 @pytest.mark.parametrize("method", ["check", "hunt"])
@@ -288,13 +318,32 @@ IDS = "iter(range(10**9))"
         (f"def ids(it={IDS}): return next(it)", "ids()"),
         ("def ids(): ids.last += 1; return ids.last\nids.last = 0", "ids()"),
         (f"class Ids: __slots__ = ('all',)\nids = Ids(); ids.all = {IDS}", "next(ids.all)"),
+        (f"{WRITTEN}ids = open('ids')", "ids.readline()"),
+        (f"{WRITTEN}ids = open('ids', 'r+')", "next(ids, 0)"),
+        (f"{WRITTEN}ids = open('ids', 'rb')", "ids.read(1)"),
+        ("ids = io.StringIO('1' * 10**5)", "ids.read(1)"),
+        (f"{CACHED}[])\nids = Ids()", "ids.all.append(1)"),
+        (f"{CACHED}0)\nids = Ids()", "setattr(ids, 'all', ids.all + 1)"),
+        (f"ids = itertools.count()\n{CACHED}next(ids))", "Ids().all"),
     ],
 )
 def test_a_counter_is_a_gap_even_if_its_repr_hides_it(
     head: str, draw: str, method: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     source = HIDDEN.format(head=head, statement=f"self.is_wrong = {draw} == 500_000")
-    assert re.search(r"`ids[\w.]*` changed", gaps_of(method, source, tmp_path, monkeypatch))
+    gaps = gaps_of(method, source, tmp_path, monkeypatch)
+    getattr(sys.modules["election"].ids, "close", int)()
+    assert re.search(r"`ids[\w.]*` changed", gaps)
+
+
+@pytest.mark.parametrize("file", ["open('log', 'w')", "open('log', 'w+')", "io.StringIO()"])
+def test_a_global_file_that_is_only_written_is_no_gap(
+    file: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = HIDDEN.format(head=f"log = {file}", statement="print(command, file=log)")
+    gaps = gaps_of("check", source, tmp_path, monkeypatch)
+    sys.modules["election"].log.close()
+    assert not gaps
 
 
 @pytest.mark.parametrize("method", ["check", "hunt"])

@@ -91,8 +91,8 @@ def stored(place: str, setup: str = "pass", **rest: str) -> Style:
     return Style(f"{setup}; {place} = None", f"{place} is None", f"{place} = sender", **rest)
 
 
-def logged(call: str, head: str = "", gaps: str = "") -> Style:
-    return Style(vote=f"self.vote = sender; {call}", head=head, gaps=gaps)
+def logged(call: str, head: str = "", member: str = "") -> Style:
+    return Style(vote=f"self.vote = sender; {call}", head=head, member=member)
 
 
 FILE = "pathlib.Path(f'vote-{cx.me}')"
@@ -102,8 +102,10 @@ CACHED = "@functools.cache\ndef cell(peer): return [None]"
 CLOCKS = "import sys, time\nfrom datetime import datetime\ndef stamp(): return time.strftime('%X')"
 STAR = "import time\ndef say(*parts, **options): print(time.strftime('%X'), *parts, **options)"
 DEBUG = "IS_LOUD = True\ndef debug(*parts):\n if IS_LOUD: print(*parts)"
+LEVEL = "def log(level, line):\n if level > 0: print(line)"
 ALIASES = "from time import time\nimport datetime\nnow = datetime.datetime.now"
 BALLOT = "class Role(enum.Enum): VOTER = 1\n@pg.message\nclass Ballot: n: int\nZERO = Ballot(0)"
+RULES = "class Rules: blanks = functools.cached_property(lambda _: [None])\nRULES = Rules()"
 PARTS = """
 def say(cx, sender):
     line = " ".join([str(cx.now), "for"])
@@ -153,12 +155,15 @@ STYLES = {
     "padded time": logged(
         "print(str(cx.now).rjust(8), time.strftime('%X', time.gmtime()))", CLOCKS
     ),
-    "logger in a property": logged("self.log.info('%s', cx.now)", gaps="check")._replace(
-        member="log = property(lambda self: logging.getLogger('election'))"
+    "logger in a property": logged(
+        "self.log.info('%s', cx.now)", member="log = property(lambda self: logging.getLogger('a'))"
+    ),
+    "global logger in a property": logged(
+        "self.log.info('%s', cx.now)", "LOG = logging.getLogger()", "log = property(lambda _: LOG)"
     ),
     "time for a helper": logged("debug(f'{cx.now:.1f}', sender)", head=DEBUG),
-    "time for a method": logged("self.log(f'{cx.now:.1f} {sender}')", head=DEBUG)._replace(
-        member="def log(self, line): debug(line)"
+    "time for a method": logged(
+        "self.log(f'{cx.now:.1f} {sender}')", DEBUG, "def log(self, line): debug(line)"
     ),
     "alias of print": logged("log(cx.now)", head="log = print"),
     "log that is off": logged("log(cx.now)", head="log = lambda *parts: None"),
@@ -168,17 +173,20 @@ STYLES = {
         "VOTES[sender] += 1", head="from collections import Counter as C; VOTES = C()"
     ),
     "statistics in a dict": logged("VOTES[sender] = VOTES.get(sender, 0) + 1", head="VOTES = {}"),
-    "helper with a level": logged(
-        "log(1, cx.now)", head="def log(level, line):\n if level > 0: print(line)", gaps="check"
+    "helper with a level": logged("log(1, cx.now)", head=LEVEL),
+    "helper with keywords": logged("log(line=f'{cx.now} {sender}', level=len(message))", LEVEL),
+    "method with a level": logged(
+        "self.log(logging.INFO, cx.now)", LEVEL, "def log(self, rank, line): log(rank, f'{line}')"
+    ),
+    "helper that gets a file": logged(
+        "log(sys.stderr, cx.now)", head="import sys\ndef log(file, at): file.write(str(at))"
     ),
     "helper with a file": logged(
-        "log(cx.now)",
-        head="def log(line):\n with open('log', 'a') as it: it.write(f'{line}')",
-        gaps="check",
+        "log(cx.now)", head="def log(line):\n with open('log', 'a') as it: it.write(f'{line}')"
     ),
     "helper with a list": logged("log(cx.now)", head="LOG = []\ndef log(line): LOG.append(line)"),
     "helper with a context": logged(
-        "log(cx, cx.now)", head="def log(ctx, line): ctx.step('note', says=line)", gaps="check"
+        "log(cx, cx.now)", head="def log(ctx, line): ctx.step('note', says=line)"
     ),
     "helper that formats": logged("print(at(cx.now))", head="def at(time): return f'{time:.2f}'"),
     "helper that passes a level on": logged(
@@ -199,6 +207,8 @@ STYLES = {
         "self.vote is None and len(vars(SETTINGS)) >= 0",
         head="class Settings: pass\nSETTINGS = Settings()",
     ),
+    "cached property": Style(is_free="self.vote in RULES.blanks", head=RULES),
+    "clock in a partial": logged("print(at())", CLOCKS + "\nat = functools.partial(time.time)"),
     "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
     "installed package": Style(is_installed=True),
 }

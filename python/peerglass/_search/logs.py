@@ -6,12 +6,15 @@ import dis
 import functools
 import inspect
 import logging
+import re
 import sys
 from collections import ChainMap, deque
+from contextlib import suppress
 from enum import IntEnum
 from io import TextIOWrapper
 from itertools import accumulate, pairwise
-from types import CodeType, FrameType, FunctionType, ModuleType
+from pathlib import Path
+from types import CodeType, FrameType, FunctionType, MethodType, ModuleType
 from typing import Any
 
 from peerglass._scenario.unreached import codes_of
@@ -25,7 +28,7 @@ class _Fate(IntEnum):
 
 
 _NAMING = {*dis.hasname, *dis.haslocal, *dis.hasfree}
-_STORES = ("STORE_FAST", "STORE_GLOBAL")
+_STORES, _CALLS = ("STORE_FAST", "STORE_GLOBAL"), ("CALL", "CALL_KW", "CALL_FUNCTION_EX")
 _COMPUTING = ("BINARY", "BUILD", "CALL_INTRINSIC", "CONVERT", "DICT", "EXTENDED", "FORMAT")
 _COMPUTING += ("JUMP_FORWARD", "KW_NAMES", "LIST", "LOAD", "PRECALL", "PUSH")
 _ON_FIRST_OPERAND = {"BINARY_SUBSCR", "BINARY_SLICE", "[]", "+=", "|="}
@@ -41,6 +44,8 @@ _Scope = ChainMap[str, Any]
 """The locals, the globals that a search watches, and the built-in names."""
 _Followed = tuple[tuple[CodeType, str], ...]
 """The variables through which a value has passed."""
+_VALUE = object()
+"""Stands for the followed value among the arguments of a call."""
 
 
 def is_logged(frame: FrameType | None = None) -> bool:
@@ -65,8 +70,8 @@ def is_log(name: str, value: Any, handlers: list[FunctionType]) -> bool:
 def _fates_of(code: CodeType, name: str, scope: _Scope, seen: _Followed = ()) -> list[_Fate]:
     """Follows each reading of a variable, such as `lines` or `audit.lines`."""
     *module, last = name.split(".")
-    steps = (it for before, it in pairwise(steps_of(code)) if {*module} <= {*_names(before)})
-    reads = (it.offset for it in steps if last in _names(it) and it.opname not in _STORES)
+    steps = (it for before, it in pairwise(steps_of(code)) if {*module} <= {_name(before)})
+    reads = (it.offset for it in steps if _name(it) == last and it.opname not in _STORES)
     variable = code, name
     return [] if variable in seen else [_fate(code, it, scope, (*seen, variable)) for it in reads]
 
@@ -79,8 +84,7 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: _Followed = ()) -> _
     span, last = steps[start].positions, start
     for at, step in enumerate(steps[start + 1 :] if None not in span else (), start + 1):
         name, text = step.opname, step.positions
-        # Each step's text in `a[i].b(c)` begins at `a`. Two locals loaded at once share a text.
-        is_target = text[::2] == span[::2] and len(_names(steps[start])) < 2
+        is_target = text[::2] == span[::2]  # Each step's text in `a[i].b(c)` begins at `a`.
         if at == last + 1 and name == "RETURN_VALUE":
             return _Fate.RETURNED
         if at == last + 1 and name == "STORE_FAST":
@@ -89,12 +93,15 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: _Followed = ()) -> _
             is_own = is_target or (code, ".".join(_path(steps[:at], text))) in seen
             is_entry = is_own and name in ("STORE_SUBSCR", "STORE_GLOBAL")
             return _Fate.LOGGED if is_entry else _Fate.USED
-        if text[::2] > span[::2] or text[1::2] < span[1::2]:
+        if not _contains(text, span):
             continue
         last = at
-        if name in ("CALL", "CALL_KW", "CALL_FUNCTION_EX"):
+        if name in _CALLS:
             path = _path(steps[:at], text) or [""]
-            fate = _METHODS.get(path[-1], _Fate.USED) if is_target else _in_call(path, scope, seen)
+            if is_target:
+                fate = _METHODS.get(path[-1], _Fate.USED)
+            else:
+                fate = _in_call(path, _arguments(code, at, span, scope), scope, seen)
             if fate is not _Fate.RETURNED:
                 return fate
             span = text
@@ -107,54 +114,142 @@ def _fate(code: CodeType, offset: int, scope: _Scope, seen: _Followed = ()) -> _
 
 def _path(steps: list[Any], text: dis.Positions) -> list[str]:
     """Returns the names with which a piece of source text begins."""
-    return [word for it in steps if it.positions[::2] == text[::2] for word in _names(it)]
+    return [name for it in steps if it.positions[::2] == text[::2] and (name := _name(it))]
 
 
-def _in_call(path: list[str], scope: _Scope, seen: _Followed) -> _Fate:
-    """Returns what a function, such as `["self", "logger", "info"]`, does with its arguments."""
-    look_up: Any = functools.partial(inspect.getattr_static, default=None)
-    *owners, function = accumulate([scope.get(path[0]), *path[1:]], look_up)
-    function = getattr(function, "__func__", getattr(function, "func", function))
-    if _is_output(path, owners, scope) or function is print:
+def _contains(text: Any, part: Any) -> bool:
+    return None not in text + part and text[::2] <= part[::2] and text[1::2] >= part[1::2]
+
+
+def _arguments(code: CodeType, at: int, span: dis.Positions, scope: _Scope) -> Any:
+    """Returns the positional and keyword arguments of a call, unless a star or jump hides them."""
+    steps = (it for it in steps_of(code)[: at + 1] if it.opname not in ("PRECALL", "EXTENDED_ARG"))
+    *before, call = steps
+    has_keywords = call.opname == "CALL_KW" or before[-1].opname == "KW_NAMES"
+    keywords, values = code.co_consts[before.pop().arg] if has_keywords else (), list[Any]()
+    while call.opname != "CALL_FUNCTION_EX" and len(values) < call.arg:
+        text = before[-1].positions
+        values.insert(0, _VALUE if _contains(text, span) else _output(before, scope))
+        while before[1:] and _contains(text, before[-1].positions):
+            before.pop()
+    if _VALUE not in values or before[-1].positions[::2] != call.positions[::2]:
+        return None
+    count = len(values) - len(keywords)
+    return values[:count], dict(zip(keywords, values[count:], strict=True))
+
+
+def _in_call(path: list[str], arguments: Any, scope: _Scope, seen: _Followed) -> _Fate:
+    """Returns what a function, such as `["self", "logger", "info"]`, does with an argument."""
+    *owners, callee = accumulate([scope.get(path[0]), *path[1:]], _member)
+    function = callee.func if isinstance(callee, functools.partial) else callee
+    function = function.__func__ if isinstance(function, MethodType) else function
+    if function is print or _writes(path, owners, scope):
         return _Fate.LOGGED
     if type(function) is FunctionType and is_users_module(function.__module__):
-        return _in_helper(function, owners, scope, seen)
+        return _in_helper(function, _bound(callee, arguments), owners, scope, seen)
     # The method of a literal, as in `" ".join(parts)`, has no owner.
     return _Fate.RETURNED if path[-1] in _FORMATTERS and (function or not owners) else _Fate.USED
 
 
-def _is_output(path: list[str], owners: list[Any], scope: _Scope) -> bool:
-    """Returns whether a path is the method of a logger, a file or a global container."""
-    if path[-1] in _LEVELS:
-        return any(it is logging or isinstance(it, _LOGGERS) for it in owners)
-    if path[-1] == "write" and owners:
-        return isinstance(owners[-1], TextIOWrapper) or owners[-1] in (sys.stdout, sys.stderr)
+def _member(owner: Any, name: Any) -> Any:
+    """Looks up an attribute. It does not run a property, which may change the state."""
+    member = inspect.getattr_static(owner, name, None)
+    if type(member) is property and type(getter := member.fget) is FunctionType:
+        return _locals(getter, {"self": owner})["return"]
+    is_method = type(member) in (FunctionType, staticmethod, classmethod)
+    return getattr(owner, name) if is_method else member
+
+
+def _writes(path: list[str], owners: list[Any], scope: _Scope) -> bool:
+    """Returns whether a path is the method by which an output or a global container logs."""
     if path[-1] in WRITERS:  # A handler's global that is no log is a gap of its own.
         return isinstance(scope.get(path[0]), _CONTAINERS) and path[0] not in scope.maps[0]
-    return path == ["cx", "step"]
+    owners = owners if path[-1] in _LEVELS else owners[-1:]
+    return path == ["cx", "step"] or any(path[-1] in _logging_methods(it) for it in owners)
 
 
-def _in_helper(helper: FunctionType, owners: list[Any], scope: _Scope, seen: _Followed) -> _Fate:
-    """Returns the worst fate of any argument of a function, or of a method of the last owner."""
+def _logging_methods(value: Any) -> set[str]:
+    """Returns those of an *output*: a logger, a text file, or a `cx` or the grader's stand-in."""
+    if value is logging or isinstance(value, _LOGGERS):
+        return _LEVELS
+    if isinstance(value, TextIOWrapper) or value is sys.stdout or value is sys.stderr:
+        return {"write"}
+    is_cx = type(value).__name__ == "Context" and not is_users_module(type(value).__module__)
+    return {"step"} if is_cx else set()
+
+
+def _output(steps: list[Any], scope: _Scope) -> Any:
+    """Returns the output that is the result of the last step, or one of its kind, or `None`."""
+    look_up: Any = functools.partial(inspect.getattr_static, default=None)
+    first, *names = _path(steps, (last := steps[-1]).positions) or [""]
+    found = [*accumulate([scope.get(first), *names], look_up)]
+    if last.opname not in _CALLS:
+        return found[-1] if last.opname.startswith("LOAD") and _logging_methods(found[-1]) else None
+    if found[-1] is open or found[-1] is Path.open:  # In another mode, it would keep one line.
+        modes = (it.argval for it in steps if _contains(last.positions, it.positions))
+        return sys.stdout if "a" in modes else None
+    return logging.root if _LEVELS in map(_logging_methods, found) else None
+
+
+def _locals(function: FunctionType, given: dict[str, Any]) -> dict[str, Any]:
+    """Returns what each local, and `"return"`, is known to hold throughout a call, or `None`."""
+    code, known = function.__code__, {**given}
+    unknown = dict.fromkeys([*code.co_varnames, *code.co_cellvars, *code.co_freevars, "return"])
+    scope = ChainMap(known, unknown, function.__globals__, function.__builtins__)
+    steps = [it for it in steps_of(code) if it.opname != "BEFORE_WITH" or it.is_jump_target]
+    for at, step in enumerate(steps):
+        if step.opname in ("STORE_FAST", "STORE_DEREF", "RETURN_VALUE"):
+            name = _name(step) or "return"
+            value = None if step.is_jump_target else _output(steps[:at], scope)
+            known[name] = value if known.get(name, value) is value else None
+    return unknown | known
+
+
+def _bound(callee: Any, arguments: Any) -> dict[str, Any]:
+    """Returns the values of its parameters. In doubt, each of them gets the followed value."""
+    signature = inspect.signature(callee, follow_wrapped=False)
+    with suppress(TypeError):  # The arguments are unknown or do not fit.
+        (bound := signature.bind(*arguments[0], **arguments[1])).apply_defaults()
+        starred = [name for name, it in bound.arguments.items() if type(it) in (tuple, dict)]
+        return bound.arguments | dict.fromkeys(starred, _VALUE)
+    return dict.fromkeys(signature.parameters.keys() - {"self", "cx"}, _VALUE)
+
+
+def _in_helper(
+    helper: FunctionType, given: dict[str, Any], owners: list[Any], scope: _Scope, seen: _Followed
+) -> _Fate:
+    """Returns what a function, or a method of the last owner, does with the followed value."""
     code, module = helper.__code__, helper.__globals__
     if any(it is code for it, _ in seen):
         return _Fate.USED
-    own = dict.fromkeys(code.co_varnames + code.co_freevars) | {"self": [None, *owners][-1]}
+    own = _locals(helper, {"self": [None, *owners][-1]} | given)
     # A search may not watch the containers of a method or another module, so they count as locals.
     maps = (own, module) if module is scope.maps[1] and not owners else (module | own, {})
     scope = ChainMap(*maps, helper.__builtins__)
-    names = inspect.signature(helper, follow_wrapped=False).parameters.keys() - {"self", "cx"}
+    names = [name for name, it in given.items() if it is _VALUE]
     fates = (it for name in names for it in _fates_of(code, name, scope, seen))
-    # A function that ignores them is a log that is switched off.
+    # A function that ignores it is a log that is switched off.
     return min(fates, default=_Fate.LOGGED if names and not owners else _Fate.USED)
 
 
 @functools.lru_cache(maxsize=256)
 def steps_of(code: CodeType) -> list[Any]:
-    return list(dis.get_instructions(code))
+    """Returns the instructions. Python 3.13 joins two on locals, and these are split again."""
+    steps: list[Any] = []
+    for step, after in pairwise(list[Any]([*dis.get_instructions(code), None])):
+        if len(kinds := re.findall("[A-Z]+_FAST", step.opname)) == 2:
+            first, second = step.argval
+            steps.append(step._replace(opname=kinds[0], argval=first))
+            # The second has no text. It begins where its attribute does, or else after the first.
+            line, column = step.positions.end_lineno, (step.positions.end_col_offset or 0) + 1
+            if after.opname.startswith(("LOAD_ATTR", "FORMAT", "CONVERT")):
+                line, column = after.positions[::2]
+            text, at = dis.Positions(line, line, column, column), step.offset + 1
+            step = step._replace(opname=kinds[1], argval=second, positions=text, offset=at)
+        steps.append(step)
+    return steps
 
 
-def _names(step: dis.Instruction) -> tuple[str, ...]:
-    """Returns its variable or attribute. Newer versions of Python load two locals at once."""
-    names = step.argval if step.opcode in _NAMING else ()
-    return names if isinstance(names, tuple) else (names,)
+def _name(step: dis.Instruction) -> str | None:
+    """Returns its variable or attribute."""
+    return step.argval if step.opcode in _NAMING else None

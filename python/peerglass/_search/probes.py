@@ -9,6 +9,10 @@ from __future__ import annotations
 import contextlib
 import functools
 import gc
+import inspect
+import io
+import logging
+import os
 import pickle
 import random
 import sys
@@ -25,7 +29,7 @@ from peerglass._native import Context
 from peerglass._scenario.unreached import codes_of
 from peerglass._search.logs import WRITERS, is_log, steps_of
 from peerglass._search.result import Result
-from peerglass._search.system_inputs import Owner, watching
+from peerglass._search.system_inputs import Owner, Tables, unwatched_clocks, watching
 from peerglass._world.frames import is_users_module
 from peerglass.protocol import Protocol
 
@@ -35,6 +39,7 @@ _CACHE, _TESTS = type(functools.cache(len)), ("IS_OP", "COMPARE_OP", "CONTAINS_O
 _CODE, _LOADS = Owner | ModuleType, ("LOAD_ATTR", "LOAD_METHOD")
 _MAX_HELD, _MAX_REACHED, _VERSIONS = 200, 50_000, count()
 _HEAP_TYPE = 1 << 9
+_PLAIN = (int, float, str, bytes, tuple, list, dict, set, frozenset, logging.Logger)
 _REFLECTION = {"globals", "eval", "exec", "import_module", "__import__", "modules"}
 """Code with these names can read any variable."""
 _HOLDERS = (tuple, list, dict, property, functools.partial, MethodType, type(len), type([].__len__))
@@ -124,7 +129,7 @@ def parts(value: Any, is_own: Callable[[str], bool]) -> list[Any]:
         is_writer = type(value) is type(len) and value.__name__ in WRITERS
         return [] if is_writer else gc.get_referents(value)
     is_plain = type(type(value)) in PLAIN_METACLASSES and not isinstance(value, type | ModuleType)
-    is_open = isinstance(value, SimpleNamespace | _CACHE)
+    is_open = isinstance(value, SimpleNamespace | _CACHE | functools.cached_property)
     if not (is_open or (is_plain and is_own(_module_of(value)))):
         return []
     slots = gc.get_referents(value) if hasattr(type(value), "__slots__") else []
@@ -137,10 +142,38 @@ def _state_of(value: Any, modules: set[str]) -> object:
         return value.cache_info().currsize
     if type(value) is random.Random or type(value).__module__.startswith("numpy.random"):
         return pickle.dumps(value)
-    held = _held(value, modules)
+    held = [*islice(reachable([value], lambda it: _uncached_parts(it, modules)), _MAX_HELD)]
     # The position of an iterator cannot be read, so it always counts as changed.
-    has_iterator = any(isinstance(it, Iterator) and not hasattr(it, "write") for it in held)
-    return next(_VERSIONS) if has_iterator else held
+    return next(_VERSIONS) if any(map(_is_input, held)) else held
+
+
+def _uncached_parts(value: Any, modules: set[str]) -> list[Any]:
+    inner = parts(value, modules.__contains__)
+    if inner and type(inner[0]) is dict and inner[0] is getattr(value, "__dict__", None):
+        inner[0] = {name: it for name, it in [*inner[0].items()] if not _is_cached(value, name, it)}
+    return inner
+
+
+def _is_cached(owner: Any, name: str, value: Any) -> bool:
+    """Returns whether a `cached_property` computes the same plain `value` again."""
+    member = inspect.getattr_static(type(owner), name, None)
+    if isinstance(member, functools.cached_property) and isinstance(value, _PLAIN):
+        with contextlib.suppress(Exception):
+            return bool(member.func(owner) == value)
+    return False
+
+
+def _is_input(value: Any) -> bool:
+    """Returns whether `value` is an iterator. A file is one only if it has something to read."""
+    if not isinstance(value, io.IOBase):
+        return isinstance(value, Iterator) and not hasattr(value, "write")
+    with contextlib.suppress(OSError, ValueError):  # It is closed, or has no position.
+        if not (value.readable() and value.writable()):
+            return value.readable()
+        is_memory = isinstance(value, io.StringIO | io.BytesIO)
+        size = len(value.getvalue()) if is_memory else os.fstat(value.fileno()).st_size
+        return value.tell() < size
+    return False
 
 
 def may_reach_numpy(protocols: Classes) -> bool:
@@ -255,8 +288,17 @@ def _is_time_or_cx(value: Any) -> bool:
 @contextlib.contextmanager
 def system_inputs(protocols: Classes) -> Iterator[set[str]]:
     """Yields a set that gets a gap for each clock and RNG of the system that the block reads."""
-    gaps: set[str] = set()
-    with watching(used_by(_own_classes(protocols)), gaps), contextlib.ExitStack() as stack:
+    gaps, owners, tables = set[str](), used_by(_own_classes(protocols)), Tables()
+    modules = {it.__module__ for it in owners}
+    for owner, variables in owners.items():
+        for name, value in variables.items():
+            first, _, key = name.partition(".")
+            if type(module := getattr(owner, "__globals__", {}).get(first)) is ModuleType:
+                tables.append((module, {key: value}))
+            tables += ((it, it) for it in _held(value, modules) if type(it) is dict)
+    with watching(owners, tables, gaps), contextlib.ExitStack() as stack:
+        for name, value in _all_variables(protocols).items():
+            gaps.update(unwatched_clocks(name, _held(value, modules)))
         if request := remote(protocols):
             request("watch", [it for it in _own_classes(protocols) if _CHANNEL in vars(it)])
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))

@@ -49,7 +49,11 @@ _SOURCES: list[tuple[Any, str, Any, str, int]] = [
 ]
 _KNOWN_AS = {"_urandom": "random.SystemRandom", "seed": "random.Random()"}
 
+_CLOCKS = {real: f"{of.__name__}.{name}" for of, name, real, what, _ in _SOURCES if what is _CLOCK}
+
 Owner = type | FunctionType
+Tables = list[tuple[Any, dict[str, Any]]]
+"""Further dictionaries and modules, each with those of its members that may be clocks."""
 
 _watches: list[tuple[dict[int, Owner], set[str]]] = []
 """For each search, the owners of its code by `id`, and its gaps. Threads share the wrappers."""
@@ -95,13 +99,13 @@ class _Method(_Source):
 
 
 @contextlib.contextmanager
-def watching(owners: Collection[Owner], gaps: set[str]) -> Iterator[None]:
+def watching(owners: Collection[Owner], tables: Tables, gaps: set[str]) -> Iterator[None]:
     """Adds a gap for each clock and RNG of the system that `owners` read in the block."""
     # The methods that a dataclass generates are not among the `owners`.
     parts = [(it, part) for it in owners for part in (it, *vars(it).values())]
     _watches.append(own := ({id(code): it for it, part in parts for code in codes_of(part)}, gaps))
     try:
-        _wrapped.enter_context(patched(_patches(owners)))
+        _wrapped.enter_context(patched(_patches(owners, tables)))
         yield
     finally:
         _watches[:] = [it for it in _watches if it is not own]
@@ -109,7 +113,14 @@ def watching(owners: Collection[Owner], gaps: set[str]) -> Iterator[None]:
             _wrapped.close()
 
 
-def _patches(owners: Collection[Owner]) -> Iterator[Patch]:
+def unwatched_clocks(name: str, held: list[Any]) -> Iterator[str]:
+    """Yields a gap for each clock in a variable that no wrapper could replace, as in a tuple."""
+    for it in held:
+        if type(it) is type(len) and it in _CLOCKS:
+            yield f"`{name}` holds `{_CLOCKS[it]}`, {_CLOCK}"
+
+
+def _patches(owners: Collection[Owner], tables: Tables) -> Iterator[Patch]:
     wrappers: dict[Any, Any] = {}
     for owner, name, original, what, most in _SOURCES:
         real = unwatched(vars(owner)[name])
@@ -121,6 +132,7 @@ def _patches(owners: Collection[Owner]) -> Iterator[Patch]:
             wrappers[current] = MethodType(wrapper, owner) if owner in DATES else wrapper
             yield Patch(owner, name, real, wrapper)
     aliases = Aliases(wrappers)
-    for it in {id(it): it for it in (getattr(it, "__globals__", {}) for it in owners)}.values():
-        yield from aliases.among(it, it)
+    modules = {id(it): it for it in (getattr(it, "__globals__", {}) for it in owners)}
+    for owner, members in (*((it, it) for it in modules.values()), *tables):
+        yield from aliases.among(owner, members)
     yield from (patch for it in owners for patch in aliases.in_definition(it))

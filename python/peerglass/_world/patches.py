@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import ctypes
+import functools
 import gc
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from datetime import date, datetime
 from types import BuiltinFunctionType, FunctionType, MethodType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 DATES = (date, datetime)
 """These classes are immutable, and subclasses in their place would break `pickle` and `is`."""
@@ -45,6 +46,8 @@ class Patch(NamedTuple):
         owner, name = self.owner, self.name
         if isinstance(owner, dict):
             owner[name] = new
+        elif type(owner) is functools.partial:  # Its attributes are read-only.
+            cast(Any, owner).__setstate__((new, *owner.__reduce__()[2][1:]))
         elif any(owner is it for it in DATES):
             gc.get_referents(vars(owner))[0][name] = new
             # Python caches the attributes of a class and its subclasses.
@@ -107,6 +110,8 @@ class Aliases:
         for name, value in list(values.items()):
             if replacement := self._replacement(value):
                 yield Patch(owner, name, value, replacement)
+            elif type(value) is functools.partial:
+                yield from self.among(value, {"func": value.func})
 
     def _replacement(self, value: object) -> Any:
         value = unwatched(value.__func__ if type(value) is staticmethod else value)
