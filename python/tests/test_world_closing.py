@@ -1,16 +1,17 @@
-"""A world closes even if a task swallows every cancellation."""
+"""A world closes even if a task swallows every cancellation, and hides no failed assertion."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
 from peerglass import PeerglassError
 from peerglass.world import World
 from programs import python
-from worlds import in_group
+from worlds import STARTS, forever, in_group
 
 
 async def polls(_: object = None) -> None:
@@ -57,6 +58,56 @@ def test_it_is_a_finding_of_a_hunt() -> None:
 
     found = World.hunt(test, runs=5)
     assert "`polls` in bob" in str(found.broken) and not found.gaps
+
+
+async def asserts_at_end() -> None:
+    try:
+        await forever()
+    finally:
+        await asyncio.sleep(1)
+        raise AssertionError("planted")
+
+
+@pytest.mark.parametrize("start", STARTS)
+def test_an_assertion_in_a_clean_up_fails_the_test(start: str) -> None:
+    def test(world: World) -> None:
+        world.start("bob", lambda _: STARTS[start](asserts_at_end))
+        world.run_for(1)
+
+    assert "planted" in str(World.hunt(test, runs=1, max_faults=0).broken)
+    with pytest.raises(AssertionError, match="planted"), World() as world:
+        test(world)
+    world.close()
+    with pytest.raises(KeyError), World() as world:
+        test(world)
+        raise KeyError
+
+
+def test_so_does_one_in_a_generator() -> None:
+    async def items() -> AsyncIterator[None]:
+        try:
+            yield
+        finally:
+            raise AssertionError("planted")
+
+    world, kept = World(), items()
+    world.start("bob", lambda _: anext(kept))
+    world.run_for(1)
+    with pytest.raises(AssertionError, match="planted"):
+        world.close()
+
+
+@pytest.mark.parametrize("start", ["await", "held task", "group"])
+def test_another_exception_in_a_clean_up_does_not(start: str) -> None:
+    async def disconnects() -> None:
+        try:
+            await forever()
+        finally:
+            raise ConnectionError
+
+    with World() as world:
+        world.start("bob", lambda _: STARTS[start](disconnects))
+        world.run_for(1)
 
 
 def test_a_crashed_task_that_catches_everything_but_can_end_is_freed(

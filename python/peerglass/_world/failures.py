@@ -5,6 +5,7 @@ when it can no longer be retrieved: at once if nothing refers to the task, and o
 
 A handler may raise on purpose, so `Net` catches its exceptions. Those that are always mistakes fail
 the test at once. A hunt also compares the others with those of runs without faults.
+While a world closes, a clean-up may find its peers gone, so only those mistakes count.
 """
 
 from __future__ import annotations
@@ -15,13 +16,16 @@ import itertools
 import sys
 import traceback
 from collections.abc import Container, Mapping
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from peerglass._native import PeerglassError
 from peerglass._search.result import add_note
 from peerglass._world.frames import Signature, is_deliberate, leaves, signature
 from peerglass._world.process import Process
 from peerglass._world.unwinding import pending_exceptions, replaced_exceptions
+
+if TYPE_CHECKING:
+    from peerglass._world.loop import _Loop
 
 
 class _Origin(NamedTuple):
@@ -36,7 +40,7 @@ class _Origin(NamedTuple):
 class Failures:
     """Collects the exceptions of one event loop."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, seed: int) -> None:
+    def __init__(self, loop: _Loop, seed: int) -> None:
         self._loop, self._seed = loop, seed
         self.first: asyncio.Future[BaseException] = asyncio.Future(loop=loop)
         """The exception that ends the current run, and every later one."""
@@ -73,6 +77,12 @@ class Failures:
                 self._fail(it, f"only with faults, {where}", now)
                 return
             self.survived.add(signature(it))
+
+    def fail_in_clean_up(self, error: BaseException, task: Any) -> None:
+        """Judges an exception that has ended a task or a generator while the world closes."""
+        origin = _origin(task)
+        where = f"in a clean-up in {origin.process}" if origin else "in a clean-up"
+        self._fail(error, where, self._loop.time())
 
     def note(self, future: Any, process: Process, turn: int) -> None:
         """Notes where and when a future has got its exception."""
@@ -127,9 +137,10 @@ class Failures:
         self._fail(error, f"never retrieved, in {origin.process}", origin.time)
 
     def _fail(self, error: BaseException, where: str, time: float) -> None:
-        if not self.first.done():
-            add_note(error, f"{where} at {time:.3f} s of World(seed={self._seed})")
-            self.first.set_result(error)
+        errors = mistakes_in(error) if self._loop.is_ending else [error]
+        if errors and not self.first.done():
+            add_note(errors[0], f"{where} at {time:.3f} s of World(seed={self._seed})")
+            self.first.set_result(errors[0])
 
 
 def mistakes_in(error: BaseException) -> list[BaseException]:

@@ -117,7 +117,7 @@ class _Loop(asyncio.SelectorEventLoop):
         """The processes that have killed themselves in this turn, and run on until they wait."""
         self.turn = 0
         self.is_ending = False
-        """Whether the test is over, so that exceptions are only logged."""
+        """Whether the test is over, so that only a mistake can still fail it."""
         self.on_escape: Callable[[str], None] = lambda what: None
         """Called when the loop is used with a real socket or thread."""
         self.is_control: Callable[[object], bool] = lambda callback: False
@@ -267,8 +267,11 @@ class _Loop(asyncio.SelectorEventLoop):
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         error, handle = context.get("exception"), context.get("handle")
-        if error is None or self.is_ending:
+        if error is None:
             super().default_exception_handler(context)
+        elif self.is_ending:
+            super().default_exception_handler(context)
+            self.failures.fail_in_clean_up(error, context.get("task") or context.get("future"))
         elif (future := context.get("future")) is not None:
             self.failures.lose(future, error, self.test, self.turn)
         else:

@@ -133,6 +133,9 @@ class Runner:
                 if error is None:
                     raise PeerglassError(why)
                 add_note(error, why)
+        # After an earlier failure, an assertion in a clean-up is only its consequence.
+        if self.loop.failures.first.done() and error is None and not self._has_failed:
+            raise self.loop.failures.first.result()
 
     def _end_tasks(self) -> list[str]:
         """Closes the loop, and describes the tasks that it has had to abandon."""
