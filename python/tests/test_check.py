@@ -487,3 +487,18 @@ def test_a_counterexample_prints_a_cyclic_value() -> None:
     value |= {key: {"parent": value} for key in range(20)}
     event = {"what": "ask", "peer": 0, "value": value, "surprise": None}
     assert repr(value) in in_lines([event | {"sent": [], "told": [], "changed": []}])[0]
+
+
+def test_a_story_reads_each_global_event_once() -> None:
+    class Counted(list[tuple[int, dict[str, str]]]):
+        scans = 0
+
+        def __iter__(self) -> Any:
+            self.scans += 1
+            return super().__iter__()
+
+    start = {"what": "start", "peer": 0, "value": None, "surprise": None}
+    path = [start | {"sent": [], "told": [], "changed": []}] * 3
+    heals = Counted((at, {"what": "heal"}) for at in range(4))
+    assert ["heals" in it for it in in_lines(path, heals)] == [True, False] * 3 + [True]
+    assert heals.scans == 1

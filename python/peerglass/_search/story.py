@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import re
-from collections import Counter, deque
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -40,9 +40,11 @@ def _numbers(events: range) -> str:
 
 
 def _lines(path: Sequence[Event], global_events: GlobalEvents, loop: int | None) -> Iterator[_Line]:
-    down = set[int]()
+    down, before = set[int](), defaultdict[int, list[_Line]](list)
+    for index, act in global_events:
+        before[index].append(_global_event(act))
     for index, event in enumerate(path):
-        yield from (_global_event(act) for at, act in global_events if at == index)
+        yield from before[index]
         if event["what"] in ("start", "crash"):
             (down.add if event["what"] == "crash" else down.discard)(event["peer"])
         fault = f"   fault: {event['surprise']}" if event["surprise"] else ""
@@ -55,7 +57,7 @@ def _lines(path: Sequence[Event], global_events: GlobalEvents, loop: int | None)
             _does(event) + fault,
             None if index in (loop, len(path) - 1) or event["what"] == "ask" else shape,
         )
-    yield from (_global_event(act) for at, act in global_events if at == len(path))
+    yield from before[len(path)]
 
 
 def _global_event(act: Mapping[str, Any]) -> _Line:
