@@ -19,7 +19,7 @@ SECRET, PUBLIC = "secret", "public!"
 class Course:
     def __init__(self, top: Path, rng: Random) -> None:
         self.top, self.rng, self.names = top, rng, map(str, range(10**6))
-        for name in "week/main.py", "week/unit/sheet", "other/main.py":
+        for name in "week/main.py", "week/unit/sheet", "other/main.py", "exam-dates.pdf":
             self.save(top / name, PUBLIC)
         for name in "week/exam.pdf", "week/unit/key/main.py":
             self.save(top / name, SECRET)
@@ -42,7 +42,7 @@ class Course:
         entries = [it for it in self.entries() if key not in it.parents]
         folder = choice([self.top, *(it for it in entries if it.is_dir() and it != key)])
         entry, name = choice(entries), next(self.names)
-        match choice(["save", "save", "add", "move", "move", "rename", "rename all"]):
+        match choice(["save", "save", "add", "move", "move", "rename", "rename all", "archive"]):
             case "save":
                 text = choice([SECRET, PUBLIC])
                 self.save(choice(self.files(text)), text)
@@ -52,6 +52,10 @@ class Course:
                 entry.rename(folder / entry.name)
             case "rename" if entry.is_dir():
                 entry.rename(entry.with_name(name))
+            case "archive":
+                [exam] = (it for it in self.files(SECRET) if it.suffix == ".pdf")
+                self.save(exam, SECRET)
+                exam.rename(folder / exam.with_stem(f"{exam.stem}_{name}").name)
             case "rename all":
                 self.top = self.top.rename(self.top.with_name(name))
 

@@ -76,7 +76,7 @@ def test_an_update_of_a_renamed_copy_is_undone_under_its_first_name() -> None:
 
 
 @pytest.mark.long
-def test_the_repository_that_another_share_has_left_is_not_merged_with_a_new_one() -> None:
+def test_the_repository_that_another_share_has_left_counts_as_the_users() -> None:
     check(
         [
             {"do": "write", "user": "anna", "file": ".git/HEAD"},

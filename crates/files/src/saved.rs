@@ -43,10 +43,10 @@ pub(crate) struct Contents {
     /// The entries that those patterns have excluded, with what identifies each after a move.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) excluded: Vec<(RawPath, Vec<u8>)>,
-    /// The same for the folders above those entries.
+    /// The same for the folders above those entries, and for those that the patterns name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) parents: Vec<(RawPath, Vec<u8>)>,
-    /// The excluded entries whose names a shared entry has too.
+    /// The names of shared entries that resemble that of an excluded entry, each in that one's folder.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) namesakes: Vec<RawPath>,
     /// The limits for sending and for receiving.

@@ -8,7 +8,7 @@ use peerglass_core::{Name, Saved, expose};
 
 use crate::Cid;
 use crate::disk::{DiskStore, Root};
-use crate::download::{Download, PartCheck};
+use crate::download::{Download, PartCheck, Reason};
 use crate::error::StorageError;
 use crate::import::{Excludes, ImportError, ImportOptions, Imported, Progress};
 use crate::saved::{SavedError, SavedFile};
@@ -48,6 +48,13 @@ expose! {
     pub trait DownloadExt for Download {
         #[must_use]
         fn overwritten(&self) -> Vec<PathBuf>;
+    }
+}
+
+expose! {
+    pub trait ReasonExt for Reason {
+        #[must_use]
+        fn other_disk() -> Reason;
     }
 }
 

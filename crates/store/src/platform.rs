@@ -291,11 +291,11 @@ pub(crate) fn identity(path: &Path, found: &Metadata) -> Option<(u64, u64)> {
 }
 
 /// Returns what distinguishes the entry at `path` from another of the same name, and survives a
-/// rename: its inode number and creation time. Returns `None` if the file system has no such times.
+/// rename: its inode number and creation time. Returns `None` if the file system has none.
 #[must_use]
 pub fn lasting_identity(path: &Path) -> Option<Vec<u8>> {
     let found = path.symlink_metadata().ok()?;
-    let (_, number) = identity(path, &found)?;
+    let (device, number) = identity(path, &found)?;
     let mut bytes = number.to_be_bytes().to_vec();
     // On Windows, a new file inherits the creation time of a just-deleted file of the same name.
     if !cfg!(windows) {
@@ -303,24 +303,16 @@ pub fn lasting_identity(path: &Path) -> Option<Vec<u8>> {
         bytes.extend(created.ok()?.as_nanos().to_be_bytes());
     }
     // The roots of two disks have the same number, and often the same time.
-    bytes.extend(
-        disk_rooted_at(path, number)
-            .into_iter()
-            .flat_map(u64::to_be_bytes),
-    );
+    #[cfg(target_os = "linux")]
+    if number <= 2 && crate::paths::is_mount_point(path) {
+        let disk = rustix::fs::statvfs(path).ok()?.f_fsid;
+        // FAT has only the number of its device, which the next stick gets too.
+        bytes.extend((disk != device).then_some(disk)?.to_be_bytes());
+    }
+    if cfg!(windows) && path.parent().is_none() {
+        bytes.extend(device.to_be_bytes());
+    }
     Some(bytes)
-}
-
-/// Returns the id of the file system whose root is at `path`, and has the inode `number`.
-fn disk_rooted_at(path: &Path, number: u64) -> Option<u64> {
-    let _ = (path, number);
-    #[cfg(any(target_os = "linux", target_os = "android"))]
-    return (number <= 2 && crate::paths::is_mount_point(path))
-        .then(|| Some(rustix::fs::statvfs(path).ok()?.f_fsid))?;
-    #[cfg(windows)]
-    return (path.parent().is_none()).then(|| Some(windows::identity(path)?.0))?;
-    #[cfg(not(any(target_os = "linux", target_os = "android", windows)))]
-    None
 }
 
 /// Returns what distinguishes two mounts of one disk, if the system has that.

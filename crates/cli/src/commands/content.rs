@@ -131,7 +131,7 @@ pub(crate) fn retrieve(args: &RetrieveArgs, output: Output) -> Result<(), Failur
     output.result(&retrieved, format_args!("{path}: {bytes}, {whole}"))?;
     let named = if output.json { usize::MAX } else { MAX_NAMED };
     for left in retrieved.left_out.iter().take(named) {
-        output.warn(format_args!("{} is left out", one_line(left)));
+        output.warn(format_args!("not retrieved: {}", one_line(left)));
     }
     if let Some(more @ 1..) = retrieved.left_out.len().checked_sub(named) {
         output.warn(format_args!("and {more} more (--json names all)"));

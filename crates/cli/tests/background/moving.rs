@@ -167,6 +167,26 @@ fn a_bind_mount_of_the_same_disk_is_a_disk_of_its_own() {
 
 #[cfg(target_os = "linux")]
 #[test]
+fn an_update_in_a_container_is_undone_outside_it() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (probe, copy) = (teacher.path("probe"), pupil.path("course"));
+    if Small::mount(&probe, 64).is_none() {
+        return test_support::skip(WHY);
+    }
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    for (week, is_mounted) in [("week 22", false), ("week 333", true)] {
+        let _volume = is_mounted.then(|| Small::bind(&copy, &copy));
+        teacher.write("course/sheet", week);
+        update(&teacher, &pupil, "course");
+    }
+    pupil.run(&["undo", "course"]).fine();
+    assert_eq!(pupil.read("course/sheet"), b"week 22");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
 fn disks_that_were_made_together_have_patterns_of_their_own() {
     use crate::full_disk::{Small, WHY};
     let teacher = Home::new();
@@ -183,6 +203,68 @@ fn disks_that_were_made_together_have_patterns_of_their_own() {
         let shared = share(&teacher, &[disk, "--exclude", disk]).fine();
         assert_eq!(shared.json()["bytes"], 2, "{disk}");
     }
+}
+
+#[test]
+fn the_patterns_of_a_renamed_folder_keep_their_order() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/week/1/sheet.pdf", "1");
+    teacher.write("course/week/1/solution.pdf", "secret");
+    teacher.write("course/week/1/key", "secret");
+    let patterns = ["*.pdf", "!/week/**/*.pdf", "solution*", "/week/1/key"];
+    let flags = patterns.into_iter().flat_map(|it| ["--exclude", it]);
+    share(&teacher, &Vec::from_iter(flags.chain(["course"]))).fine();
+    rename(teacher.path("course/week"), teacher.path("course/first")).unwrap();
+    let shared = share(&teacher, &["course"]).fine();
+    assert_eq!(shared.json()["bytes"], 1);
+    assert_eq!(shared.err.matches("gets the pattern").count(), 1);
+}
+
+#[test]
+fn a_pattern_follows_its_folder_without_a_match_and_after_an_absence() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/week/sheet", "1");
+    share(&teacher, &["course", "--exclude=/week/*.key"]).fine();
+    rename(teacher.path("course/week"), teacher.path("away")).unwrap();
+    share(&teacher, &["course"]).fine();
+    teacher.write("away/1.key", "secret");
+    rename(teacher.path("away"), teacher.path("course/first")).unwrap();
+    assert_eq!(share(&teacher, &["course"]).json()["bytes"], 1);
+    share(&teacher, &["course", "--exclude=!/first/*.key"]).fine();
+    assert_eq!(share(&teacher, &["course"]).json()["bytes"], 7);
+}
+
+#[test]
+fn a_folder_that_is_moved_to_another_disk_keeps_its_patterns_until_they_are_lifted() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for folder in ["course", "usb/course"] {
+        teacher.write(&format!("{folder}/sheet"), "1");
+        teacher.write(&format!("{folder}/key/a"), "secret");
+    }
+    teacher.write("other/course/sheet.key", "22");
+    share(&teacher, &["course", "--exclude=*key"]).fine();
+    fs::remove_dir_all(teacher.path("course")).unwrap();
+    assert_eq!(share(&teacher, &["other/course"]).json()["bytes"], 2);
+    assert_eq!(share(&teacher, &["usb/course"]).json()["bytes"], 1);
+    share(&teacher, &["usb/course", "--exclude=!*"]).fine();
+    assert_eq!(share(&teacher, &["usb/course"]).json()["bytes"], 7);
+}
+
+#[test]
+fn a_copy_keeps_its_record_if_clean_runs_while_its_disk_is_away() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    fs::create_dir(pupil.path("usb")).unwrap();
+    pupil.fetch(&shared, "usb/course");
+    rename(pupil.path("usb/course"), pupil.path("away")).unwrap();
+    pupil.run(&["clean"]).fine();
+    rename(pupil.path("away"), pupil.path("usb/course")).unwrap();
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "usb/course");
+    assert!(tree(&pupil.path("usb/course")) == tree(&teacher.path("course")));
 }
 
 #[test]

@@ -66,6 +66,44 @@ fn a_part_of_a_copy_can_be_fetched_by_its_own_path_without_a_conflict() {
 }
 
 #[test]
+fn a_part_causes_no_conflict_after_an_undo_or_a_selection_elsewhere_in_the_copy() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let update = |text: &str, arguments: &[&str]| {
+        teacher.write("course/sheet", text);
+        teacher.write("course/week/task", text);
+        let shared = share(&teacher, &["course"]).fine().json();
+        let command = ["get", "--update", field(&shared, "ticket")];
+        run(&pupil, &[&command, arguments].concat()).fine();
+    };
+    update("1", &["week", "-o", "course/week"]);
+    update("22", &["sheet", "-o", "course"]);
+    pupil.run(&["undo", "course"]).fine();
+    update("333", &["-o", "course"]);
+    assert!(tree(&pupil.path("course/week")) == tree(&teacher.path("course/week")));
+}
+
+#[test]
+fn a_repeated_overwrite_of_one_file_can_be_undone() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    pupil.write("course/sheet", "mine");
+    for _ in 0..2 {
+        let ticket = field(&shared, "ticket");
+        run(
+            &pupil,
+            &["get", ticket, "sheet", "-o", "course/", "--overwrite"],
+        )
+        .fine();
+    }
+    pupil.run(&["undo", "course"]).fine();
+    assert_eq!(pupil.read("course/sheet"), b"mine");
+}
+
+#[test]
 fn an_update_leaves_a_part_of_another_share_alone() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);

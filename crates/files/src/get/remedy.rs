@@ -7,7 +7,7 @@ use peerglass_node::Get;
 use peerglass_node::internal::Shortfall;
 use peerglass_store::DiskStore;
 use peerglass_store::download::{self, Reason};
-use peerglass_store::internal::DiskStoreExt;
+use peerglass_store::internal::{DiskStoreExt, ReasonExt};
 
 use super::Fetched;
 use crate::error::{Code, Error, Lines};
@@ -107,6 +107,9 @@ fn remedy(entry: &download::LeftOut, overwrite: bool) -> &'static str {
              file with a folder"
         }
         Reason::Exists => "move the existing entries away, or give another output path with -o",
+        Reason::Refused(_) if entry.why == Reason::other_disk() => {
+            "fetch the folder that is another disk by itself: add its PATH and `--update -o FOLDER`"
+        }
         Reason::Refused(_) if is_read_only(&entry.path) => CLEAR_READ_ONLY,
         Reason::Refused(_) if cfg!(windows) => {
             "close the programs that use these files and run the command again, or give another \

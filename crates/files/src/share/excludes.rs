@@ -11,7 +11,7 @@ use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
 use super::listing::Omitted;
-use super::moved::{patterns_for_moved, remember};
+use super::moved::{following_moves, former_folder, remember};
 use super::walk::has_entry;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error};
@@ -105,8 +105,11 @@ impl Excludes {
                 one_line(unrepeated.join(", "))
             ));
         }
-        let moved = patterns_for_moved(&resolved(path), &saved, &self.0)?;
-        for pattern in moved.iter().filter(|it| !is_negation(it)) {
+        let earlier = following_moves(&resolved(path), &saved, &self.0)?;
+        for pattern in earlier
+            .iter()
+            .filter(|it| !is_negation(it) && !saved.contains(it))
+        {
             reporter.warn(format_args!(
                 "{} gets the pattern {}, because that was excluded before it was moved: --exclude \
                  {} shares it",
@@ -115,7 +118,6 @@ impl Excludes {
                 word(format!("!{pattern}"))
             ));
         }
-        let earlier = [saved, moved].concat();
         warn_of_unused_exceptions(path, &earlier, given, reporter)?;
         Ok(merge(&earlier, given))
     }
@@ -136,7 +138,8 @@ impl Excludes {
         let at = |path: &RawPath| excludes.iter().find(|it| it.0 == *path).map(|it| &it.1);
         let lists = [same.map(|it| &it.2), at(&canonical), at(&as_named(path))];
         let mut lists = lists.into_iter().flatten();
-        let mut patterns = lists.next().cloned().unwrap_or_default();
+        let first = (lists.next()).or_else(|| at(former_folder(&canonical.path(), &self.0)?));
+        let mut patterns = first.cloned().unwrap_or_default();
         for pattern in lists.flatten() {
             if !is_negation(pattern) && !patterns.contains(pattern) {
                 patterns.push(pattern.clone());
@@ -175,11 +178,11 @@ impl Excludes {
         }
         let canonical = resolved(path);
         for folder in relatives {
-            let mut patterns = self.of(folder);
+            let patterns = self.of(folder);
             if patterns.is_empty() {
                 continue;
             }
-            patterns.extend(patterns_for_moved(folder, &patterns, &self.0)?);
+            let patterns = following_moves(folder, &patterns, &self.0)?;
             let excludes = excluder(folder, &patterns)?;
             let path = name(path);
             let effect = match canonical.ancestors().any(|up| excludes(up, up.is_dir())) {
@@ -220,7 +223,9 @@ fn merge(saved: &[String], given: &[String]) -> Vec<String> {
 pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omitted) {
     let top = resolved(&request.path.path());
     let patterns = &request.exclude;
-    remember(saved, &top, omitted);
+    // Without an entry of its own, the folder would get the lifted patterns again.
+    let needs_entry = excludes_any(patterns) || former_folder(&top, saved).is_some();
+    remember(saved, &top, patterns, omitted);
     let Contents {
         excludes,
         identities,
@@ -235,8 +240,10 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
     if excludes_any(patterns) {
         identities.extend(identity.map(|it| (canonical, it, patterns.clone())));
         identities.drain(..identities.len().saturating_sub(MAX_IDENTITIES));
-        excludes.extend(spellings.into_iter().map(|it| (it, patterns.clone())));
     }
+    let patterns = patterns.iter().filter(|_| excludes_any(patterns));
+    let entry = |folder| (folder, patterns.clone().cloned().collect());
+    excludes.extend(spellings.into_iter().filter(|_| needs_entry).map(entry));
 }
 
 /// Makes `path` absolute without following a link, and drops a final separator.

@@ -9,6 +9,7 @@ use peerglass_core::plain::one_line;
 use peerglass_store::disk::{Root, RootKind};
 use serde::{Deserialize, Serialize};
 
+use super::moved::resembles;
 use crate::hint::Hint;
 use crate::output_paths::is_same_path;
 use crate::report::Reporter;
@@ -36,8 +37,8 @@ pub(super) struct Omitted {
 /// An entry that a pattern has excluded.
 pub(super) struct Exclusion {
     pub(super) subpath: PathBuf,
-    /// Whether a shared entry has the same name.
-    pub(super) has_namesake: bool,
+    /// The names of shared entries that [resemble](resembles) its name.
+    pub(super) namesakes: Vec<OsString>,
 }
 
 /// The entries of a finished import that the user has to know of.
@@ -70,11 +71,19 @@ impl Decisions {
 
     /// Returns the excluded entries that are remembered.
     pub(super) fn exclusions(&self) -> Vec<Exclusion> {
-        let is_shared = |name| self.shared_names.contains(name);
+        let mut by_name = BTreeMap::new();
+        let mut namesakes = |name| {
+            let similar = self.shared_names.iter().filter(|it| resembles(name, it));
+            Vec::clone(
+                by_name
+                    .entry(name)
+                    .or_insert_with(|| similar.cloned().collect()),
+            )
+        };
         let first = self.excluded.iter().take(MAX_EXCLUDED);
         Vec::from_iter(first.map(|subpath| Exclusion {
             subpath: subpath.clone(),
-            has_namesake: subpath.file_name().is_some_and(is_shared),
+            namesakes: namesakes(subpath.file_name().unwrap_or_default()),
         }))
     }
 

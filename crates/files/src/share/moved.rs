@@ -1,6 +1,7 @@
 //! Keeps an excluded entry excluded after it has moved to where no pattern matches it.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use peerglass_store::internal::{lasting_identity, under};
@@ -16,7 +17,7 @@ use crate::stores::overlap;
 
 /// Records what identifies the entries that the share of `top` has excluded, and their folders.
 /// What it knew of the entries below the folders that it could not read stays.
-pub(super) fn remember(saved: &mut Contents, top: &Path, omitted: &Omitted) {
+pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], omitted: &Omitted) {
     let Omitted { excluded, unread } = omitted;
     follow_renamed_share(saved, top);
     let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(&it.subpath)));
@@ -37,13 +38,41 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, omitted: &Omitted) {
     saved.namesakes.retain(stays);
     let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
     (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
-    let namesakes = excluded.iter().filter(|it| it.has_namesake);
-    (saved.namesakes).extend(namesakes.map(|it| RawPath::of(&top.join(&it.subpath))));
-    let entries = Vec::from_iter(saved.excluded.iter().map(|(entry, _)| entry.path()));
-    let parents = BTreeSet::from_iter(entries.iter().flat_map(|it| it.ancestors().skip(1)));
-    (saved.parents).retain(|(folder, _)| !folder.path().starts_with(top));
-    let below = parents.into_iter().filter(|it| it.starts_with(top));
-    saved.parents.extend(below.filter_map(identified));
+    for entry in excluded {
+        let beside = |name| RawPath::of(&top.join(&entry.subpath).with_file_name(name));
+        saved.namesakes.extend(entry.namesakes.iter().map(beside));
+    }
+    let named = patterns
+        .iter()
+        .map(|it| top.join(it.trim_start_matches(['!', '/'])));
+    let paths = Vec::from_iter(saved.excluded.iter().map(|it| it.0.path()).chain(named));
+    let mut parents = BTreeSet::from_iter(paths.iter().flat_map(|it| it.ancestors().skip(1)));
+    parents.retain(|it| it.starts_with(top));
+    let present = Vec::from_iter(parents.iter().copied().filter_map(identified));
+    saved.parents.retain(|(folder, identity)| {
+        // A folder that has left the share may come back under another name.
+        let folder = folder.path();
+        let is_away = parents.contains(&*folder) && !folder.exists();
+        !folder.starts_with(top) || is_away && present.iter().all(|it| it.1 != *identity)
+    });
+    saved.parents.extend(present);
+}
+
+/// Returns the missing folder that `folder` was before a move to another disk, where nothing keeps
+/// its identity: it had the same name, and excluded an entry that is now in `folder`.
+pub(super) fn former_folder<'a>(folder: &Path, saved: &'a Contents) -> Option<&'a RawPath> {
+    let is_former = |old: &Path| {
+        let is_here = |entry: &Path| {
+            entry
+                .strip_prefix(old)
+                .is_ok_and(|it| folder.join(it).exists())
+        };
+        old.file_name() == folder.file_name()
+            && !old.exists()
+            && saved.excluded.iter().any(|(at, _)| is_here(&at.path()))
+    };
+    let mut all = saved.excludes.iter().map(|(old, _)| old);
+    all.rfind(|old| is_former(&old.path()))
 }
 
 /// Moves what is known of the entries of a share that was renamed to `top`.
@@ -67,9 +96,9 @@ fn follow_renamed_share(saved: &mut Contents, top: &Path) {
     }
 }
 
-/// Returns patterns for the entries of `folder` that `patterns` miss, although they were excluded at
-/// another path, or would be if their folder had not moved.
-pub(super) fn patterns_for_moved(
+/// Returns `patterns`, extended to the entries of `folder` that were excluded at another path, or
+/// would be if their folder had not moved.
+pub(super) fn following_moves(
     folder: &Path,
     patterns: &[String],
     saved: &Contents,
@@ -78,31 +107,38 @@ pub(super) fn patterns_for_moved(
     follow_renamed_share(&mut saved, folder);
     let [entries, parents] = [&saved.excluded, &saved.parents].map(|it| departed(folder, it));
     if entries.is_empty() && parents.is_empty() {
-        return Ok(Vec::new());
+        return Ok(patterns.to_vec());
     }
     let excludes = excluder(folder, patterns)?;
     // Namesakes are known only within the share whose patterns have excluded an entry.
-    let is_unique = |at: &Path| excludes(at, true) && !saved.namesakes.contains(&RawPath::of(at));
     let paths = entries.iter().map(|(at, _)| at);
-    let vanished = paths.filter(|at| at.symlink_metadata().is_err() && is_unique(at));
-    let vanished_names = BTreeSet::from_iter(vanished.filter_map(|it| it.file_name()));
+    let vanished =
+        Vec::from_iter(paths.filter(|at| at.symlink_metadata().is_err() && excludes(at, true)));
     let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
     walk(folder, true, |entry, is_directory| {
         if excludes(entry, is_directory) {
             return true;
         }
-        let identity = lasting_identity(entry);
+        let name = name_of(entry);
+        let identity = (is_directory || !entries.is_empty())
+            .then(|| lasting_identity(entry))
+            .flatten();
         let old_path = |all: &[(PathBuf, Vec<u8>)]| {
             let same = all.iter().find(|(_, it)| identity.as_ref() == Some(it));
             same.map(|(at, _)| at.clone())
         };
         let has_moved =
-            old_path(&entries).is_some_and(|at| is_directory || is_name_kept(&at, entry));
-        let is_set_aside = is_conflict(entry)
+            old_path(&entries).is_some_and(|at| is_directory || is_name_kept(name_of(&at), name));
+        let is_set_aside = name.to_string_lossy().contains(CONFLICT_LABEL)
             && (entries.iter())
-                .any(|(at, _)| at.parent() == entry.parent() && is_name_kept(at, entry));
+                .any(|(at, _)| at.parent() == entry.parent() && is_name_kept(name_of(at), name));
         // An editor saves a file as a new one, so only its name or folder tells where it was.
-        let has_its_name = (entry.file_name()).is_some_and(|it| vanished_names.contains(it));
+        let has_its_name = vanished.iter().any(|at| {
+            resembles(name_of(at), name)
+                && !saved
+                    .namesakes
+                    .contains(&RawPath::of(&at.with_file_name(name)))
+        });
         let has_moved_along = renames.iter().any(|(old, new)| {
             (entry.strip_prefix(new)).is_ok_and(|below| excludes(&old.join(below), is_directory))
         });
@@ -114,31 +150,41 @@ pub(super) fn patterns_for_moved(
         is_excluded
     })?;
     let spelling = |path: &Path| path.strip_prefix(folder).ok().map(literal);
-    let mut new = Vec::new();
-    for (from, to) in renames
+    let renames = renames
         .iter()
-        .flat_map(|it| spelling(&it.0).zip(spelling(&it.1)))
-    {
-        new.extend(patterns.iter().filter_map(|it| relocated(it, &from, &to)));
+        .flat_map(|it| spelling(&it.0).zip(spelling(&it.1)));
+    let renames = Vec::from_iter(renames);
+    let mut all = Vec::new();
+    for pattern in patterns {
+        all.push(pattern.clone());
+        // The last pattern that matches decides, so each keeps its place in the order.
+        let new = renames
+            .iter()
+            .filter_map(|(from, to)| relocated(pattern, from, to));
+        all.extend(BTreeSet::from_iter(new.filter(|it| !patterns.contains(it))));
     }
-    let is_covered = excluder(folder, &new)?;
+    let is_covered = excluder(folder, &all)?;
     found.retain(|(entry, is_directory)| !is_covered(entry, *is_directory));
-    new.extend(found.iter().filter_map(|(entry, _)| spelling(entry)));
-    Ok(new)
+    all.extend(found.iter().filter_map(|(entry, _)| spelling(entry)));
+    Ok(all)
 }
 
 /// Returns whether a rename has at most inserted something into a name, as a backup does. Otherwise
 /// the file counts as new, as `a.tmp` does as `a.pdf`, or `draft-a.pdf` as `a.pdf`.
-fn is_name_kept(old: &Path, new: &Path) -> bool {
-    let [old, new] = [old, new].map(|it| it.file_name().unwrap_or_default().as_encoded_bytes());
+fn is_name_kept(old: &OsStr, new: &OsStr) -> bool {
+    let [old, new] = [old, new].map(OsStr::as_encoded_bytes);
     let start = old.iter().zip(new).take_while(|(a, b)| a == b).count();
     new[start..].ends_with(&old[start..])
 }
 
-/// Returns whether `entry` has a name that an update gives to the user's version of a file.
-fn is_conflict(entry: &Path) -> bool {
-    let name = entry.file_name().unwrap_or_default();
-    name.to_string_lossy().contains(CONFLICT_LABEL)
+/// Returns whether the names alone suggest a rename: `exam-1.pdf` of `exam.pdf`, but not `build.rs`
+/// of `build`.
+pub(super) fn resembles(old: &OsStr, new: &OsStr) -> bool {
+    is_name_kept(old, new) && Path::new(old).extension() == Path::new(new).extension()
+}
+
+fn name_of(entry: &Path) -> &OsStr {
+    entry.file_name().unwrap_or_default()
 }
 
 /// Returns `pattern` for the folder `to`, if it is for the entries of the folder `from`.

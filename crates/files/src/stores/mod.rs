@@ -12,7 +12,7 @@ mod holders;
 pub(crate) mod remove;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use peerglass_store::disk::{Root, lost_blocks};
@@ -140,11 +140,12 @@ pub(crate) fn check_unambiguous<'a>(
     doing: impl FnOnce() -> String,
 ) -> Result<(), Error> {
     let mut all: Vec<(u64, Cid)> = roots.map(|root| (root.when, root.cid)).collect();
-    let different: BTreeSet<Cid> = all.iter().map(|(_, cid)| *cid).collect();
+    all.sort_unstable_by_key(|(when, _)| std::cmp::Reverse(*when));
+    let mut different = BTreeSet::new();
+    all.retain(|(_, cid)| different.insert(*cid));
     if different.len() < 2 {
         return Ok(());
     }
-    all.sort_unstable_by_key(|(when, _)| std::cmp::Reverse(*when));
     let cids: Vec<String> = all.iter().map(|(_, cid)| cid.to_string()).collect();
     let why = format!(
         "{} different things are kept under this name: say which by its CID. The newest first: {}",

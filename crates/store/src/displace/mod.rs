@@ -84,8 +84,9 @@ impl Bin {
     /// Returns the directory, if it exists.
     #[must_use]
     pub fn directory(&self) -> Option<PathBuf> {
+        // Only the inner place can be used by all, if the copy is a mount point for some programs.
         let mut places = self.places();
-        places.find(|place| is_directory(place) && !is_planted(place, &self.copy))
+        places.rfind(|place| is_directory(place) && !is_planted(place, &self.copy))
     }
 
     /// Returns the number of files and links in the bin, and their size in bytes.
@@ -181,7 +182,7 @@ impl Bin {
 
     /// Returns where the bin can be, best first. It is inside a copy that is a whole disk, or whose
     /// parent is not writable.
-    fn places(&self) -> impl Iterator<Item = PathBuf> + use<> {
+    fn places(&self) -> impl DoubleEndedIterator<Item = PathBuf> + use<> {
         let beside = (!is_mount_point(&self.copy)).then(|| hidden_beside(&self.copy, BIN));
         let inside = is_directory(&self.copy).then(|| self.copy.join(BIN));
         beside.into_iter().chain(inside)

@@ -29,7 +29,7 @@ use crate::platform::{
     is_in_use, name_from_bytes, open_for_reading, open_for_sync, read_exact_at, rename_new,
     symlink, sync_directory, sync_disk, sync_in_batch,
 };
-use crate::{MAX_BLOCK, StorageError};
+use crate::{MAX_BLOCK, Metadata, Stamp, StorageError};
 
 /// With more files and directories than this, their whole file system is flushed instead.
 const MAX_SINGLE_FLUSHES: usize = 16;
@@ -89,7 +89,7 @@ impl Output {
                 }
             }
         }
-        flush_foreign(&self.equal)?;
+        flush_foreign(&Vec::from_iter(self.equal.keys().cloned()))?;
         if !self.keeps_part() {
             self.lock = None;
         }
@@ -109,7 +109,8 @@ impl Output {
             };
             file.location = Location::Final;
             let path = under(&self.out, &file.path);
-            let record = FileRecord::complete(path, fingerprint.stamp, fingerprint.access);
+            let stamp = *self.equal.get(&path).unwrap_or(&fingerprint.stamp);
+            let record = FileRecord::complete(path, stamp, fingerprint.access);
             ops.push(Op::File(file.id, record));
         }
         Ok(ops)
@@ -260,14 +261,14 @@ impl Output {
     }
 
     /// Renames, over an existing file or link only if the user has asked for that.
-    fn put_in_place(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+    fn put_in_place(&mut self, from: &Path, to: &Path, metadata: Metadata) -> io::Result<()> {
         if !self.overwrite {
             return rename_new(from, to);
         }
         // An equal file stays, because a program may have it open.
         let is_same = have_same_bytes(from, to).unwrap_or(false);
-        if is_same && can_stand_in(from, to).unwrap_or(false) {
-            self.equal.push(to.to_owned());
+        if is_same && let Ok(Some(stamp)) = stand_in(from, to, metadata) {
+            self.equal.insert(to.to_owned(), stamp);
             return fs::remove_file(from);
         }
         let replaces = self.guard.operation().put(from, to)? && !is_same;
@@ -279,10 +280,11 @@ impl Output {
     fn put_link(&mut self, target: &OsStr, path: &Path) -> io::Result<()> {
         let temporary = part_path(path);
         symlink(target, &temporary)?;
-        self.put_in_place(&temporary, path).inspect_err(|_| {
-            // The first error is the one to report.
-            let _ = fs::remove_file(&temporary);
-        })
+        self.put_in_place(&temporary, path, Metadata::default())
+            .inspect_err(|_| {
+                // The first error is the one to report.
+                let _ = fs::remove_file(&temporary);
+            })
     }
 
     fn compare_symlinks(&self, symlinks: &[Symlink]) -> Result<(), DownloadError> {
@@ -299,7 +301,8 @@ impl Output {
         if !self.directories.is_empty() {
             self.remove_dangling_link(&out)?;
         }
-        match self.put_in_place(&part, &out) {
+        let metadata = self.files.first().map(|it| it.metadata);
+        match self.put_in_place(&part, &out, metadata.unwrap_or_default()) {
             Err(error) if is_in_the_way(error.kind()) => {
                 Err(DownloadError::OutputExists(self.out.clone()))
             }
@@ -342,12 +345,12 @@ impl Output {
             if !file.is_in_part() {
                 continue;
             }
-            let subpath = file.path.clone();
+            let (subpath, metadata) = (file.path.clone(), file.metadata);
             let from = under(&self.part, &subpath);
             let to = under(&self.out, &subpath);
             let moved = match self.is_left_out(&subpath) {
                 true => Err(ErrorKind::AlreadyExists.into()),
-                false => self.put_in_place(&from, &to),
+                false => self.put_in_place(&from, &to, metadata),
             };
             if let Err(error) = moved {
                 self.files[number].location = Location::LeftOut;
@@ -394,14 +397,17 @@ fn flush_foreign(found: &[PathBuf]) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Gives `old` the modification time of `new`, which the index has, unless their access differs.
-fn can_stand_in(new: &Path, old: &Path) -> io::Result<bool> {
+/// Returns the stamp with which `old` stands in for `new`, unless their access differs. It keeps its
+/// time if the `metadata` has none, because an undo would take a new time for an edit.
+fn stand_in(new: &Path, old: &Path, metadata: Metadata) -> io::Result<Option<Stamp>> {
     let found = new.metadata()?;
     if found.permissions() != old.metadata()?.permissions() || Access::at(new) != Access::at(old) {
-        return Ok(false);
+        return Ok(None);
     }
-    open_for_sync(old)?.set_modified(found.modified()?)?;
-    Ok(true)
+    if metadata.modified.is_some() {
+        open_for_sync(old)?.set_modified(found.modified()?)?;
+    }
+    Ok(Some(Stamp::of(&old.metadata()?)))
 }
 
 /// Returns whether two paths are regular files with the same content.

@@ -54,7 +54,7 @@ impl Reason {
     }
 
     /// The released enum has no variant for it.
-    fn other_disk() -> Self {
+    pub(crate) fn other_disk() -> Self {
         Self::Refused("it is on another disk than the top of the download".to_owned())
     }
 

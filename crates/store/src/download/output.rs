@@ -43,7 +43,7 @@ use crate::platform::{
     Lock, create_for_writing, lasting_identity, open_for_reading, open_for_writing,
 };
 use crate::unixfs::Node;
-use crate::{DiskStore, MAX_BLOCK, Metadata, StorageError};
+use crate::{DiskStore, MAX_BLOCK, Metadata, Stamp, StorageError};
 
 /// Maximum number of files kept open.
 const MAX_OPEN: usize = 32;
@@ -97,7 +97,7 @@ pub(super) struct OutFile {
     pub(super) id: u64,
     pub(super) location: Location,
     size: u64,
-    metadata: Metadata,
+    pub(super) metadata: Metadata,
     /// Bytes that are still to be put or compared.
     remaining_bytes: u64,
     /// Whether the download has written bytes to it, instead of finding them already there.
@@ -142,7 +142,7 @@ pub(super) struct Output {
     /// Where files or links were overwritten.
     pub(super) replaced: Vec<PathBuf>,
     /// The files that an overwrite has left in place, because they equal the content.
-    pub(super) equal: Vec<PathBuf>,
+    pub(super) equal: BTreeMap<PathBuf, Stamp>,
     /// Open files, most recently used first.
     pub(super) open: Vec<(u32, Arc<OpenFile>)>,
     /// Pending index changes, mostly removals of file records that are no longer valid.
@@ -208,7 +208,7 @@ impl Output {
             left_out: BTreeMap::new(),
             unavailable: BTreeSet::new(),
             replaced: Vec::new(),
-            equal: Vec::new(),
+            equal: BTreeMap::new(),
             open: Vec::new(),
             pending_ops,
             listed: ListingCache::default(),

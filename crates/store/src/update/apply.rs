@@ -250,7 +250,8 @@ impl Update {
     /// As [`Update::make_way`], but changes nothing if no rename can bring `new` there.
     fn make_way_for(&mut self, new: &Path, subpath: &Path) -> io::Result<Option<Change>> {
         let path = under(&self.out, subpath);
-        if new.parent().and_then(disk_of) != path.parent().and_then(disk_of) {
+        let [from, to] = [new, &path].map(|it| disk_of(it.parent()?));
+        if from.zip(to).is_some_and(|(from, to)| from != to) {
             return Err(ErrorKind::CrossesDevices.into());
         }
         self.make_way(subpath)

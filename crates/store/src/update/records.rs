@@ -19,7 +19,7 @@ use crate::fields::path_bytes;
 use crate::own::RECORDS;
 use crate::paths::{with_resolved_parent, with_suffix};
 use crate::platform::lasting_identity;
-use crate::{Cid, HashKind, StorageError};
+use crate::{Cid, HashKind, StorageError, private};
 
 /// The extension of an empty record that only locates a bin.
 const BIN_ONLY: &str = "bin";
@@ -86,13 +86,13 @@ impl Records {
     }
 
     /// Expires the bins of all destinations at the time `now`, and returns those that still hold
-    /// files. Removes the other records of destinations that were deleted. A destination on an
-    /// unmounted disk usually has no parent directory either, and keeps its record.
+    /// files. Removes the other records of destinations that were deleted. A destination whose parent
+    /// is missing or empty may be on an unmounted disk, and keeps its record.
     pub fn prune(&self, now: SystemTime) -> Vec<Bin> {
         let is_gone = |path: &Path| {
             let error = path.symlink_metadata().err();
             error.is_some_and(|it| it.kind() == ErrorKind::NotFound)
-                && path.parent().is_some_and(Path::is_dir)
+                && fs::read_dir(private::parent(path)).is_ok_and(|mut all| all.next().is_some())
         };
         let mut bins = BTreeMap::new();
         for record in self.files().filter_map(Record::read) {

@@ -20,11 +20,10 @@ impl Records {
         let paths = self
             .destinations()
             .filter(|it| *it != here && is_related(it));
-        let mut later = Vec::from_iter(paths.map(|it| self.load(&it)));
-        later.retain(|it| it.saved_at() >= record.saved_at());
+        let mut others = Vec::from_iter(paths.map(|it| self.load(&it)));
         // The first version of each file counts.
-        later.sort_by_cached_key(|it| Reverse(it.saved_at()));
-        for other in &later {
+        others.sort_by_cached_key(|it| Reverse(it.saved_at()));
+        for other in &others {
             if let Ok(subpath) = here.strip_prefix(&other.destination)
                 && is_part(&other.origin, subpath, origin)
             {
@@ -48,12 +47,21 @@ impl Record {
         tree: &Tree,
         translate: impl Fn(&Path) -> Option<PathBuf>,
     ) {
+        let is_later = other.saved_at() >= self.saved_at();
         for (theirs, entry) in &other.entries {
             // A path that the new version lacks may be of another share, and must not be removed.
             let Some(path) = translate(theirs).filter(|it| tree.get(it).is_some()) else {
                 continue;
             };
-            if !exists(&under(&self.destination, &path)).unwrap_or(false) {
+            // An undo or a selection saves this record without having looked at every file.
+            let file = under(&self.destination, &path);
+            let is_untouched = || {
+                other
+                    .cached
+                    .get(theirs)
+                    .is_some_and(|it| it.is_current(&file))
+            };
+            if !(is_later && exists(&file).unwrap_or(false) || is_untouched()) {
                 continue;
             }
             if other.originals.contains(theirs) {
