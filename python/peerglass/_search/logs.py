@@ -1,4 +1,8 @@
-"""Recognises logging, whose variables and clock readings affect no handler and no invariant."""
+"""Recognises logging, whose variables and clock readings affect no handler and no invariant.
+
+It follows a value through the bytecode, and in doubt calls it used. Trying other values would not
+do: a handler that tests `5 < now < 6` acts the same for almost all of them.
+"""
 
 from __future__ import annotations
 
@@ -174,7 +178,7 @@ def _logging_methods(value: Any) -> set[str]:
         return _LEVELS
     if isinstance(value, TextIOWrapper) or value is sys.stdout or value is sys.stderr:
         return {"write"}
-    is_cx = type(value).__name__ == "Context" and not is_users_module(type(value).__module__)
+    is_cx = type(value).__name__ == "Context" and hasattr(type(value), "wake_in")
     return {"step"} if is_cx else set()
 
 

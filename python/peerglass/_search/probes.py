@@ -148,6 +148,7 @@ def _state_of(value: Any, modules: set[str]) -> object:
 
 
 def _uncached_parts(value: Any, modules: set[str]) -> list[Any]:
+    """Returns the `parts` of `value`, without the attributes that only cache a result."""
     inner = parts(value, modules.__contains__)
     if inner and type(inner[0]) is dict and inner[0] is getattr(value, "__dict__", None):
         inner[0] = {name: it for name, it in [*inner[0].items()] if not _is_cached(value, name, it)}
