@@ -110,8 +110,8 @@ class World:
     def close(self) -> None:
         """Cancels the applications that run. `replay` and `check` remain available.
 
-        Raises the first exception of a task or a future that was never retrieved, or else an
-        error that names the tasks which ignore their cancellation.
+        Raises the first exception that was never retrieved or assertion that fails in a clean-up,
+        or else an error that names the tasks which ignore their cancellation.
         """
         self._runner.close()
 

@@ -146,3 +146,25 @@ def test_the_grader_agrees(blank: Path, tmp_path: Path) -> None:
     )
     assert unread.score, unread
     assert not read.score and "uses `time.monotonic`" in read.says
+
+
+@pytest.mark.parametrize("method", ["check", "hunt"])
+def test_the_time_of_an_earlier_cx_is_a_reading_of_the_clock(method: str) -> None:
+    class Late(pg.Protocol):
+        def start(self, cx):
+            self.first, self.is_late = cx, False
+            if cx.me == 0:
+                cx.send(1, "ping")
+
+        def on_message(self, sender, message, cx):
+            if message == "ping":
+                self.pinged = cx
+                cx.send(1, "later")
+            else:
+                self.is_late = self.pinged.now > self.first.now + 0.001
+
+    lab = pg.Scenario(Late, peers=2, invariants=[lambda it: not it.peers[1].state.is_late])
+    with pytest.raises(pg.InvariantViolated):
+        lab.simulate()
+    found = lab.check(0, events=10) if method == "check" else lab.hunt(runs=200, kinds=[])
+    assert found.broken or "cx.now" in str(found.gaps)

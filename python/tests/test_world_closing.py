@@ -83,6 +83,24 @@ def test_an_assertion_in_a_clean_up_fails_the_test(start: str) -> None:
         raise KeyError
 
 
+def test_so_does_one_in_a_handler() -> None:
+    async def application(peer) -> None:
+        peer.on("topic")(lambda _: asserts_at_end())
+        await peer.run()
+
+    async def test(world: World) -> None:
+        alice = world.open("alice")
+        world.start("bob", application)
+        sending = asyncio.ensure_future(
+            alice.send(world.introduce("alice", "bob"), "", topic="topic")
+        )
+        await asyncio.sleep(5)
+        sending.cancel()
+
+    with pytest.raises(AssertionError, match="planted"), World() as world:
+        world.run(test(world))
+
+
 def test_so_does_one_in_a_generator() -> None:
     async def items() -> AsyncIterator[None]:
         try:

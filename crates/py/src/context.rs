@@ -1,6 +1,7 @@
 //! [`Context`]: a Python handler's access to its environment, and the effects that it requests.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use peerglass_core::describe::Step;
@@ -195,6 +196,7 @@ impl Context {
             return Ok(self._logged_now());
         }
         self.has_read_clock = true;
+        (self.class.ledger.has_stale_reading).fetch_or(self.is_over, Relaxed);
         Ok(self.now.as_secs_f64())
     }
 

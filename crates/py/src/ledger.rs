@@ -39,6 +39,8 @@ pub(crate) struct Ledger {
     receipts: Mutex<Receipts>,
     /// Whether a message has avoided a packet fault because its size put it on a stream.
     has_fault_exemption: AtomicBool,
+    /// Whether the running handler has read the clock through the `cx` of an earlier one.
+    pub(crate) has_stale_reading: AtomicBool,
 }
 
 impl Ledger {

@@ -208,7 +208,11 @@ async def _call(handler: Handler, item: object) -> object:
 
 def _tell_world(why: Exception, rejects: bool) -> None:
     """Lets a simulated world decide whether a handler's exception fails its test."""
-    if isinstance(loop := asyncio._get_running_loop(), _Loop) and not loop.is_ending:
+    if not isinstance(loop := asyncio._get_running_loop(), _Loop):
+        return
+    if loop.is_ending:
+        loop.failures.fail(why, loop.process)
+    else:
         loop.failures.handler_raised(why, loop.process, rejects)
 
 

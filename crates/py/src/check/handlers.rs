@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use peerglass_check::internal::Hooks;
@@ -273,7 +274,7 @@ impl ClassSystem {
         let mut context = cx.borrow_mut();
         context.is_over = true;
         (self.has_logged_clock).update(|it| it || context.has_logged_clock);
-        if context.has_read_clock {
+        if self.class.ledger.has_stale_reading.swap(false, Relaxed) || context.has_read_clock {
             call.note(Gap::Clock);
             self.lacks_clock.update(|it| it || !self.reads_clock);
         }
