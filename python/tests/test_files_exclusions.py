@@ -53,9 +53,11 @@ class Course:
             case "rename" if entry.is_dir():
                 entry.rename(entry.with_name(name))
             case "archive":
-                [exam] = (it for it in self.files(SECRET) if it.suffix == ".pdf")
+                exam = choice([it for it in self.files(SECRET) if it.suffix == ".pdf"])
                 self.save(exam, SECRET)
                 exam.rename(folder / exam.with_stem(f"{exam.stem}_{name}").name)
+                if choice([True, False]):
+                    self.save(exam, SECRET)
             case "rename all":
                 self.top = self.top.rename(self.top.with_name(name))
 

@@ -84,7 +84,8 @@ fn a_file_that_is_moved_onto_a_private_one_is_private_too() {
     fs::write(&notes, "mine").unwrap();
     fs::set_permissions(&notes, PermissionsExt::from_mode(0o600)).unwrap();
     rename(teacher.path("course/slides"), teacher.path("course/notes")).unwrap();
-    update(&teacher, &pupil, "course");
+    let updated = update(&teacher, &pupil, "course");
+    assert!(updated.out.contains("removed"), "{updated:?}");
     assert_eq!(pupil.read("course/notes"), b"slides");
     assert_eq!(notes.metadata().unwrap().permissions().mode() & 0o77, 0);
 }
@@ -268,6 +269,49 @@ fn a_copy_keeps_its_record_if_clean_runs_while_its_disk_is_away() {
 }
 
 #[test]
+fn only_added_words_or_numbers_suggest_that_a_new_file_is_an_excluded_one() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/exam1.tex", "secret");
+    share(&teacher, &["course", "--exclude=/exam1.tex"]).fine();
+    for public in ["exam10.tex", "reexam1.tex", "exam1.pdf", "old/exam1.tex"] {
+        teacher.write(&format!("course/{public}"), "1");
+    }
+    for private in ["exam1a.tex", "old/my exam1.tex", "saved"] {
+        teacher.write(&format!("course/{private}"), "secret");
+    }
+    rename(
+        teacher.path("course/saved"),
+        teacher.path("course/exam1.tex"),
+    )
+    .unwrap();
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 4);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn patterns_cross_to_another_disk_under_a_new_name_or_a_new_parent() {
+    use crate::full_disk::{Small, WHY};
+    for (new, shared) in [("usb/maths", "usb/maths"), ("usb/course", "usb")] {
+        let teacher = Home::new();
+        let usb = teacher.path("usb");
+        let Some(_disk) = Small::mount(&usb, 64) else {
+            return test_support::skip(WHY);
+        };
+        teacher.write("course/sheet", "1");
+        teacher.write("course/key/a", "secret");
+        let _daemon = node(&teacher, &[]);
+        share(&teacher, &["course", "--exclude=/key/"]).fine();
+        let paths = ["course", new].map(|it| teacher.path(it));
+        let moved = std::process::Command::new("mv").args(paths).status();
+        assert!(moved.unwrap().success());
+        for _ in 0..2 {
+            assert_eq!(share(&teacher, &[shared]).fine().json()["bytes"], 1);
+        }
+    }
+}
+
+#[test]
 fn an_excluded_file_stays_excluded_while_its_name_only_grows() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);
@@ -284,7 +328,9 @@ fn an_excluded_file_stays_excluded_while_its_name_only_grows() {
         teacher.write(&old_path, "22");
         share(&teacher, &[&folder, "--exclude", old]).fine();
         rename(teacher.path(&old_path), teacher.path(&new_path)).unwrap();
-        assert_eq!(share(&teacher, &[&folder]).json()["bytes"], bytes, "{new}");
+        let shared = share(&teacher, &[&folder]);
+        assert_eq!(shared.json()["bytes"], bytes, "{new}");
+        assert_eq!(shared.err.contains("not its new name"), bytes == 3, "{new}");
     }
 }
 

@@ -104,6 +104,19 @@ fn a_repeated_overwrite_of_one_file_can_be_undone() {
 }
 
 #[test]
+fn keeping_a_file_inside_its_kept_folder_gets_a_warning() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    let _keeper = node(&pupil, &[]);
+    keep(&pupil, &["teacher/course", "-o", "course"]).fine();
+    wait_until_complete(&pupil);
+    let part = ["teacher/course/sheet", "-o", "course/sheet", "--overwrite"];
+    assert!(keep(&pupil, &part).fine().err.contains("is kept already"));
+    pupil.run(&["unshare", "course/sheet"]).fine();
+    assert_eq!(kept(&pupil).len(), 1);
+}
+
+#[test]
 fn an_update_leaves_a_part_of_another_share_alone() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);

@@ -22,6 +22,7 @@ use crate::patterns::{Patterns, has_wildcard};
 use crate::raw_path::RawPath;
 use crate::report::Emit;
 use crate::requests::Request;
+use crate::saved::Saved;
 use crate::share::plan::{Daemon, explain_old_daemon, report_unserved};
 use crate::source::Source;
 use crate::tasks::Pending;
@@ -102,7 +103,7 @@ impl Files {
             }
             let reply = reply.map_err(|why| explain_old_daemon(why, KEEPING))?;
             reply.into_iter().try_for_each(&mut *emit)?;
-            if let Some(warning) = warning.flatten() {
+            if let Some(warning) = warning.flatten().or_else(|| self.part_warning()) {
                 self.dir.reporter.warn(warning);
             }
         }
@@ -110,6 +111,25 @@ impl Files {
             report_unserved(&self.dir)?;
         }
         Ok(())
+    }
+
+    /// Returns a warning if the newest download keeps a part of another one inside it.
+    fn part_warning(&self) -> Option<String> {
+        let mut all = Saved::new(self.dir.path()).read().ok()?.downloads;
+        let (_, inner) = all.pop_last()?;
+        let outer = all.values().find(|it| {
+            inner.origin.starts_with(&format!("{}/", it.origin))
+                && inner
+                    .target()
+                    .parent()
+                    .is_some_and(|up| up.starts_with(it.target()))
+        })?;
+        Some(format!(
+            "{} is kept already, and now this part of it is kept too: if you wanted it only once, \
+             run `{}` when it has arrived",
+            name(&outer.target()),
+            Hint::new("unshare").arg(inner.target())
+        ))
     }
 
     /// Returns a warning if `request` puts a whole share inside what may be a copy of it. A ticket

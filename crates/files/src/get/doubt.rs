@@ -33,6 +33,9 @@ pub(super) fn raise(
         let repeat = format!("repeat `get --keep` with `--update -o {}`", word(out));
         let advice = match doubt {
             Doubt::OtherName => format!("{repeat} and the name that it should follow"),
+            Doubt::OtherSender | Doubt::OtherFolder => {
+                format!("wait for a version from the earlier source, or {repeat} to change over")
+            }
             _ => format!("wait for the next version, or {repeat} to take this one"),
         };
         let why = format!("{what}. The copy stays as it is: {advice}");

@@ -105,21 +105,37 @@ impl Excludes {
                 one_line(unrepeated.join(", "))
             ));
         }
-        let earlier = following_moves(&resolved(path), &saved, &self.0)?;
+        let top = resolved(path);
+        let followed = following_moves(&top, &saved, &self.0)?;
+        let earlier = followed.patterns;
         for pattern in earlier
             .iter()
             .filter(|it| !is_negation(it) && !saved.contains(it))
         {
             reporter.warn(format_args!(
-                "{} gets the pattern {}, because that was excluded before it was moved: --exclude \
-                 {} shares it",
+                "{} gets the pattern {}, because something excluded seems to have moved there: \
+                 --exclude {} shares all that it matches",
                 name(path),
                 one_line(pattern),
                 word(format!("!{pattern}"))
             ));
         }
         warn_of_unused_exceptions(path, &earlier, given, reporter)?;
-        Ok(merge(&earlier, given))
+        let patterns = merge(&earlier, given);
+        let excludes = excluder(&top, &patterns)?;
+        for (old, new) in followed
+            .released
+            .iter()
+            .filter(|it| !excludes(&it.1, false))
+        {
+            let [old, new] = [old, new].map(|it| name(it.strip_prefix(&top).unwrap_or(it)));
+            reporter.warn(format_args!(
+                "{} excluded {old}, but not its new name {new}: if that is still private, share \
+                 again with an --exclude for it",
+                name(path)
+            ));
+        }
+        Ok(patterns)
     }
 
     /// Returns the saved patterns of the folder at `path`, which may have been renamed since. A
@@ -159,8 +175,14 @@ impl Excludes {
     /// Returns whether `folder` was shared with patterns, at any path.
     pub(super) fn recognizes(&self, folder: &Path) -> bool {
         let known = &self.0.identities;
+        let has_known_name = || {
+            known
+                .iter()
+                .any(|it| it.0.path().file_name() == folder.file_name())
+        };
         !known.is_empty()
-            && lasting_identity(folder).is_some_and(|id| known.iter().any(|it| it.1 == id))
+            && (lasting_identity(folder).is_some_and(|id| known.iter().any(|it| it.1 == id))
+                || has_known_name() && former_folder(folder, &self.0).is_some())
     }
 
     /// Returns those `relatives` of `path` that have patterns, with their patterns, unless the
@@ -182,7 +204,7 @@ impl Excludes {
             if patterns.is_empty() {
                 continue;
             }
-            let patterns = following_moves(folder, &patterns, &self.0)?;
+            let patterns = following_moves(folder, &patterns, &self.0)?.patterns;
             let excludes = excluder(folder, &patterns)?;
             let path = name(path);
             let effect = match canonical.ancestors().any(|up| excludes(up, up.is_dir())) {
@@ -223,8 +245,6 @@ fn merge(saved: &[String], given: &[String]) -> Vec<String> {
 pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omitted) {
     let top = resolved(&request.path.path());
     let patterns = &request.exclude;
-    // Without an entry of its own, the folder would get the lifted patterns again.
-    let needs_entry = excludes_any(patterns) || former_folder(&top, saved).is_some();
     remember(saved, &top, patterns, omitted);
     let Contents {
         excludes,
@@ -240,10 +260,8 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
     if excludes_any(patterns) {
         identities.extend(identity.map(|it| (canonical, it, patterns.clone())));
         identities.drain(..identities.len().saturating_sub(MAX_IDENTITIES));
+        excludes.extend(spellings.into_iter().map(|it| (it, patterns.clone())));
     }
-    let patterns = patterns.iter().filter(|_| excludes_any(patterns));
-    let entry = |folder| (folder, patterns.clone().cloned().collect());
-    excludes.extend(spellings.into_iter().filter(|_| needs_entry).map(entry));
 }
 
 /// Makes `path` absolute without following a link, and drops a final separator.

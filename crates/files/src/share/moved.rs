@@ -5,7 +5,6 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use peerglass_store::internal::{lasting_identity, under};
-use peerglass_store::update::CONFLICT_LABEL;
 
 use super::listing::Omitted;
 use super::walk::walk;
@@ -19,7 +18,7 @@ use crate::stores::overlap;
 /// What it knew of the entries below the folders that it could not read stays.
 pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], omitted: &Omitted) {
     let Omitted { excluded, unread } = omitted;
-    follow_renamed_share(saved, top);
+    follow_moved_share(saved, top);
     let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(&it.subpath)));
     // A share above or below may still exclude what this one includes.
     let others = Vec::from_iter(saved.excludes.iter().filter_map(|(folder, patterns)| {
@@ -59,35 +58,34 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
 }
 
 /// Returns the missing folder that `folder` was before a move to another disk, where nothing keeps
-/// its identity: it had the same name, and excluded an entry that is now in `folder`.
+/// its identity. It has excluded an entry that is now in `folder`, and either it had the same name,
+/// or that entry has the sign of such a move: it was last changed before it was created.
 pub(super) fn former_folder<'a>(folder: &Path, saved: &'a Contents) -> Option<&'a RawPath> {
     let is_former = |old: &Path| {
-        let is_here = |entry: &Path| {
-            entry
-                .strip_prefix(old)
-                .is_ok_and(|it| folder.join(it).exists())
+        let has_arrived = |entry: &Path| {
+            let found = folder.join(entry.strip_prefix(old).ok()?).metadata().ok()?;
+            let is_copied = || Some(found.modified().ok()? < found.created().ok()?);
+            Some(old.file_name() == folder.file_name() || is_copied()?)
         };
-        old.file_name() == folder.file_name()
-            && !old.exists()
-            && saved.excluded.iter().any(|(at, _)| is_here(&at.path()))
+        let mut entries = saved.excluded.iter().map(|(at, _)| at.path());
+        !old.exists() && entries.any(|it| has_arrived(&it) == Some(true))
     };
     let mut all = saved.excludes.iter().map(|(old, _)| old);
     all.rfind(|old| is_former(&old.path()))
 }
 
-/// Moves what is known of the entries of a share that was renamed to `top`.
-fn follow_renamed_share(saved: &mut Contents, top: &Path) {
+/// Moves what is known of the entries of a share that was renamed or moved to `top`.
+fn follow_moved_share(saved: &mut Contents, top: &Path) {
     let identity = lasting_identity(top);
     let all = &saved.identities;
-    let Some((former, ..)) = all.iter().find(|it| Some(&it.1) == identity.as_ref()) else {
+    let former = match all.iter().find(|it| Some(&it.1) == identity.as_ref()) {
+        // What is known of that path is of the folder that was last shared there.
+        Some(same) => (all.iter().rfind(|it| it.0 == same.0) == Some(same)).then_some(&same.0),
+        None => former_folder(top, saved),
+    };
+    let Some(former) = former.map(RawPath::path) else {
         return;
     };
-    // What is known of that path is of the folder that was last shared there.
-    let last = all.iter().rfind(|it| it.0 == *former).map(|it| &it.1);
-    let former = former.path();
-    if former == top || last != identity.as_ref() {
-        return;
-    }
     let identified = saved.excluded.iter_mut().chain(&mut saved.parents);
     for path in identified.map(|it| &mut it.0).chain(&mut saved.namesakes) {
         if let Ok(subpath) = path.path().strip_prefix(&former) {
@@ -96,24 +94,35 @@ fn follow_renamed_share(saved: &mut Contents, top: &Path) {
     }
 }
 
-/// Returns `patterns`, extended to the entries of `folder` that were excluded at another path, or
+/// What has become of the exclusions of a folder.
+pub(super) struct Followed {
+    pub(super) patterns: Vec<String>,
+    /// The old and new paths of the excluded files that count as new under their new names.
+    pub(super) released: Vec<(PathBuf, PathBuf)>,
+}
+
+/// Extends `patterns` to the entries of `folder` that were excluded at another path, or
 /// would be if their folder had not moved.
 pub(super) fn following_moves(
     folder: &Path,
     patterns: &[String],
     saved: &Contents,
-) -> Result<Vec<String>, Error> {
+) -> Result<Followed, Error> {
     let mut saved = saved.clone();
-    follow_renamed_share(&mut saved, folder);
+    follow_moved_share(&mut saved, folder);
     let [entries, parents] = [&saved.excluded, &saved.parents].map(|it| departed(folder, it));
+    let mut released = Vec::new();
     if entries.is_empty() && parents.is_empty() {
-        return Ok(patterns.to_vec());
+        let patterns = patterns.to_vec();
+        return Ok(Followed { patterns, released });
     }
     let excludes = excluder(folder, patterns)?;
     // Namesakes are known only within the share whose patterns have excluded an entry.
-    let paths = entries.iter().map(|(at, _)| at);
-    let vanished =
-        Vec::from_iter(paths.filter(|at| at.symlink_metadata().is_err() && excludes(at, true)));
+    let own = entries
+        .iter()
+        .map(|(at, _)| at)
+        .filter(|at| excludes(at, true));
+    let own = Vec::from_iter(own);
     let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
     walk(folder, true, |entry, is_directory| {
         if excludes(entry, is_directory) {
@@ -127,25 +136,26 @@ pub(super) fn following_moves(
             let same = all.iter().find(|(_, it)| identity.as_ref() == Some(it));
             same.map(|(at, _)| at.clone())
         };
+        let former = old_path(&entries);
         let has_moved =
-            old_path(&entries).is_some_and(|at| is_directory || is_name_kept(name_of(&at), name));
-        let is_set_aside = name.to_string_lossy().contains(CONFLICT_LABEL)
-            && (entries.iter())
-                .any(|(at, _)| at.parent() == entry.parent() && is_name_kept(name_of(at), name));
+            (former.as_ref()).is_some_and(|at| is_directory || is_name_kept(name_of(at), name));
         // An editor saves a file as a new one, so only its name or folder tells where it was.
-        let has_its_name = vanished.iter().any(|at| {
-            resembles(name_of(at), name)
-                && !saved
-                    .namesakes
-                    .contains(&RawPath::of(&at.with_file_name(name)))
+        let has_its_name = own.iter().any(|at| {
+            let fits = match name_of(at) {
+                old if old == name => at.symlink_metadata().is_err(),
+                old => !is_directory && resembles(old, name),
+            };
+            fits && !(saved.namesakes).contains(&RawPath::of(&at.with_file_name(name)))
         });
         let has_moved_along = renames.iter().any(|(old, new)| {
             (entry.strip_prefix(new)).is_ok_and(|below| excludes(&old.join(below), is_directory))
         });
         renames.extend(old_path(&parents).map(|old| (old, entry.to_owned())));
-        let is_excluded = has_moved || is_set_aside || has_its_name || has_moved_along;
+        let is_excluded = has_moved || has_its_name || has_moved_along;
         if is_excluded {
             found.push((entry.to_owned(), is_directory));
+        } else {
+            released.extend(former.map(|old| (old, entry.to_owned())));
         }
         is_excluded
     })?;
@@ -166,7 +176,10 @@ pub(super) fn following_moves(
     let is_covered = excluder(folder, &all)?;
     found.retain(|(entry, is_directory)| !is_covered(entry, *is_directory));
     all.extend(found.iter().filter_map(|(entry, _)| spelling(entry)));
-    Ok(all)
+    Ok(Followed {
+        patterns: all,
+        released,
+    })
 }
 
 /// Returns whether a rename has at most inserted something into a name, as a backup does. Otherwise
@@ -177,10 +190,23 @@ fn is_name_kept(old: &OsStr, new: &OsStr) -> bool {
     new[start..].ends_with(&old[start..])
 }
 
-/// Returns whether the names alone suggest a rename: `exam-1.pdf` of `exam.pdf`, but not `build.rs`
-/// of `build`.
+/// Returns whether the names alone suggest a rename, which has at most added words or numbers:
+/// `exam2.pdf` or `old-exam.pdf` for `exam.pdf`, but not `example.pdf` or `exam.tex`.
 pub(super) fn resembles(old: &OsStr, new: &OsStr) -> bool {
-    is_name_kept(old, new) && Path::new(old).extension() == Path::new(new).extension()
+    let words = |name: &OsStr| {
+        let stem = Path::new(name)
+            .file_stem()
+            .unwrap_or_default()
+            .to_string_lossy();
+        let class = |it: &char| (it.is_alphabetic(), it.is_numeric());
+        let characters = Vec::from_iter(stem.chars());
+        let words = characters.chunk_by(|a, b| a.is_alphanumeric() && class(a) == class(b));
+        Vec::from_iter(words.map(<[char]>::to_vec))
+    };
+    is_name_kept(old, new) && Path::new(old).extension() == Path::new(new).extension() && {
+        let [old, new] = [old, new].map(words);
+        new.starts_with(&old) || new.ends_with(&old)
+    }
 }
 
 fn name_of(entry: &Path) -> &OsStr {

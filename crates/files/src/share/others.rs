@@ -58,7 +58,8 @@ pub(super) fn warn_of_taken_names(dir: &DataDir, paths: &[&Path]) {
         {
             dir.reporter.warn(format_args!(
                 "{} takes the published name {published:?} from {}, whose followers stay on their \
-                 version: to publish both, rename this one, and publish each again",
+                 version until they repeat `get --keep` with --update: to publish both, rename \
+                 this one, and publish each again",
                 name(path),
                 name(other)
             ));

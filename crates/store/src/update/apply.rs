@@ -20,7 +20,7 @@ use crate::tree::{Entry, Kind, Nodes};
 use crate::{Download, Metadata, StorageError, private};
 
 /// The label added to the name of a receiver's entry that is renamed in a conflict.
-pub const CONFLICT_LABEL: &str = "your version";
+const CONFLICT_LABEL: &str = "your version";
 /// Maximum length of a suffix that counts as an extension.
 const MAX_EXTENSION: usize = 16;
 /// With more directories than this, their whole file system is flushed instead.
@@ -239,6 +239,9 @@ impl Update {
         let change = change.unwrap_or(Change::Moved(source.to_owned()));
         keep_private(&change, &to, &from);
         self.operation.relocate(&from, &to)?;
+        if !matches!(change, Change::Moved(_)) {
+            self.changes.insert(source.to_owned(), Change::Removed);
+        }
         self.changes.insert(subpath.to_owned(), change);
         self.record.entries.remove(source);
         if is_unchanged {

@@ -46,7 +46,7 @@ mod spare;
 mod staging;
 mod undo;
 
-pub use apply::{CONFLICT_LABEL, Change, Outcome};
+pub use apply::{Change, Outcome};
 pub use expiry::expire;
 pub use origin::{Doubt, Origin};
 pub use plan::{Update, UpdateError};
