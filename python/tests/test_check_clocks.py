@@ -1,5 +1,6 @@
 """A clock of the system is a gap if a handler reads it, and only then."""
 
+import dataclasses
 import sys
 import time
 from pathlib import Path
@@ -101,6 +102,20 @@ def test_a_clock_that_cannot_be_watched_is_a_gap(holder: Any) -> None:
     assert "`holder` holds `time.time`" in gap
 
 
+def test_settings_that_hold_a_clock_remain_a_key() -> None:
+    @dataclasses.dataclass(frozen=True)
+    class Settings:
+        clock: Any
+
+    settings, quorums = Settings(time.time), {Settings(time.time): 2}
+
+    class LooksUp(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.quorum = quorums[settings]
+
+    assert not pg.Scenario(LooksUp, peers=1).check(0)
+
+
 def test_a_debugger_still_gets_its_events() -> None:
     events: list[str] = []
 
@@ -151,12 +166,12 @@ def test_the_grader_agrees(blank: Path, tmp_path: Path) -> None:
 @pytest.mark.parametrize("method", ["check", "hunt"])
 def test_the_time_of_an_earlier_cx_is_a_reading_of_the_clock(method: str) -> None:
     class Late(pg.Protocol):
-        def start(self, cx):
+        def start(self, cx: pg.Context) -> None:
             self.first, self.is_late = cx, False
             if cx.me == 0:
                 cx.send(1, "ping")
 
-        def on_message(self, sender, message, cx):
+        def on_message(self, sender: pg.Peer, message: str, cx: pg.Context) -> None:
             if message == "ping":
                 self.pinged = cx
                 cx.send(1, "later")

@@ -29,6 +29,7 @@ class Journal:
     write = add = update = join = step = error = info
     def open(self): return self
     def beat(self, time): BEATS.append(time)
+    def is_late(self, time=None): print(self); return time > 0
 
 class Audit:
     def first(self): return LOG[0]
@@ -159,6 +160,7 @@ lab = pg.Scenario(Uses, peers=1, asks=[pg.ask(0, 0)])
         ("time.time", "self.instead(sys.stdout, time.time())"),
         ("time.time", "self.either(time.time())"),
         ("time.time", "self.store(time.time())"),
+        ("time.time", "self.is_late = Journal().is_late(time.time())"),
         ("time.time", "print(self.join(time.time()))"),
         ("time.time", "print(NODES[0].join(time.time()))"),
         ("time.time", "ctx = Journal(); ctx.step = self.join; ctx.step(time.time())"),
@@ -302,6 +304,7 @@ lab = pg.Scenario(Draws, peers=1, asks=[pg.ask(0, 0)])
 """
 IDS = "iter(range(10**9))"
 WRITTEN = "with open('ids', 'w') as it: it.write('1\\n' * 10**5)\n"
+LIBRARY = "library = type('Library', (), {'__module__': 'library'})(); library.ids = []\n"
 CACHED = "class Ids: all = functools.cached_property(lambda _: "
 
 
@@ -325,6 +328,7 @@ CACHED = "class Ids: all = functools.cached_property(lambda _: "
         (f"{CACHED}[])\nids = Ids()", "ids.all.append(1)"),
         (f"{CACHED}0)\nids = Ids()", "setattr(ids, 'all', ids.all + 1)"),
         (f"ids = itertools.count()\n{CACHED}next(ids))", "Ids().all"),
+        (f"{LIBRARY}{CACHED}library.ids)\nids = Ids()", "ids.all.append(1)"),
     ],
 )
 def test_a_counter_is_a_gap_even_if_its_repr_hides_it(
@@ -344,6 +348,25 @@ def test_a_global_file_that_is_only_written_is_no_gap(
     gaps = gaps_of("check", source, tmp_path, monkeypatch)
     sys.modules["election"].log.close()
     assert not gaps
+
+
+def test_nor_is_one_that_was_read_to_its_end(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    head = f"{WRITTEN}file = open('ids'); SETTINGS = dict(file=file, text=file.read())"
+    source = HIDDEN.format(head=head, statement="self.first = SETTINGS['text'][0]")
+    gaps = gaps_of("check", source, tmp_path, monkeypatch)
+    sys.modules["election"].file.close()
+    assert not gaps
+
+
+def test_a_search_does_not_compute_a_cached_property_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    head = f"{CACHED}calls.append(1) or 3)\ncalls, ids = [], Ids(); ids.all"
+    source = HIDDEN.format(head=head, statement="self.quorum = ids.all")
+    assert not gaps_of("check", source, tmp_path, monkeypatch)
+    assert sys.modules["election"].calls == [1]
 
 
 @pytest.mark.parametrize("method", ["check", "hunt"])

@@ -178,6 +178,10 @@ STYLES = {
     "method with a level": logged(
         "self.log(logging.INFO, cx.now)", LEVEL, "def log(self, rank, line): log(rank, f'{line}')"
     ),
+    "method of a class": logged(
+        "Election.log(self, cx.now)",
+        member="out = logging.getLogger(); log = lambda self, line: self.out.info(line)",
+    ),
     "helper that gets a file": logged(
         "log(sys.stderr, cx.now)", head="import sys\ndef log(file, at): file.write(str(at))"
     ),
@@ -207,7 +211,7 @@ STYLES = {
         "self.vote is None and len(vars(SETTINGS)) >= 0",
         head="class Settings: pass\nSETTINGS = Settings()",
     ),
-    "cached property": Style(is_free="self.vote in RULES.blanks", head=RULES),
+    "cached property": Style(is_free="self.vote in RULES.blanks", head=RULES, gaps="check hunt"),
     "clock in a partial": logged("print(at())", CLOCKS + "\nat = functools.partial(time.time)"),
     "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
     "installed package": Style(is_installed=True),

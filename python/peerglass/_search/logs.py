@@ -212,6 +212,8 @@ def _locals(function: FunctionType, given: dict[str, Any]) -> dict[str, Any]:
 def _bound(callee: Any, arguments: Any) -> dict[str, Any]:
     """Returns the values of its parameters. In doubt, each of them gets the followed value."""
     signature = inspect.signature(callee, follow_wrapped=False)
+    # The path of `Lease().renew(now)` is that of `Lease.renew(now)`, whose `self` is an argument.
+    arguments = None if "self" in signature.parameters else arguments
     with suppress(TypeError):  # The arguments are unknown or do not fit.
         (bound := signature.bind(*arguments[0], **arguments[1])).apply_defaults()
         starred = [name for name, it in bound.arguments.items() if type(it) in (tuple, dict)]

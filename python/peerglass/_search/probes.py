@@ -9,9 +9,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import gc
-import inspect
 import io
-import logging
 import os
 import pickle
 import random
@@ -39,7 +37,6 @@ _CACHE, _TESTS = type(functools.cache(len)), ("IS_OP", "COMPARE_OP", "CONTAINS_O
 _CODE, _LOADS = Owner | ModuleType, ("LOAD_ATTR", "LOAD_METHOD")
 _MAX_HELD, _MAX_REACHED, _VERSIONS = 200, 50_000, count()
 _HEAP_TYPE = 1 << 9
-_PLAIN = (int, float, str, bytes, tuple, list, dict, set, frozenset, logging.Logger)
 _REFLECTION = {"globals", "eval", "exec", "import_module", "__import__", "modules"}
 """Code with these names can read any variable."""
 _HOLDERS = (tuple, list, dict, property, functools.partial, MethodType, type(len), type([].__len__))
@@ -142,39 +139,25 @@ def _state_of(value: Any, modules: set[str]) -> object:
         return value.cache_info().currsize
     if type(value) is random.Random or type(value).__module__.startswith("numpy.random"):
         return pickle.dumps(value)
-    held = [*islice(reachable([value], lambda it: _uncached_parts(it, modules)), _MAX_HELD)]
+    held = _held(value, modules)
     # The position of an iterator cannot be read, so it always counts as changed.
     return next(_VERSIONS) if any(map(_is_input, held)) else held
-
-
-def _uncached_parts(value: Any, modules: set[str]) -> list[Any]:
-    """Returns the `parts` of `value`, without the attributes that only cache a result."""
-    inner = parts(value, modules.__contains__)
-    if inner and type(inner[0]) is dict and inner[0] is getattr(value, "__dict__", None):
-        inner[0] = {name: it for name, it in [*inner[0].items()] if not _is_cached(value, name, it)}
-    return inner
-
-
-def _is_cached(owner: Any, name: str, value: Any) -> bool:
-    """Returns whether a `cached_property` computes the same plain `value` again."""
-    member = inspect.getattr_static(type(owner), name, None)
-    if isinstance(member, functools.cached_property) and isinstance(value, _PLAIN):
-        with contextlib.suppress(Exception):
-            return bool(member.func(owner) == value)
-    return False
 
 
 def _is_input(value: Any) -> bool:
     """Returns whether `value` is an iterator. A file is one only if it has something to read."""
     if not isinstance(value, io.IOBase):
         return isinstance(value, Iterator) and not hasattr(value, "write")
+    is_read_only = False
     with contextlib.suppress(OSError, ValueError):  # It is closed, or has no position.
-        if not (value.readable() and value.writable()):
-            return value.readable()
+        if not value.readable():
+            return False
+        is_read_only = not value.writable()
         is_memory = isinstance(value, io.StringIO | io.BytesIO)
         size = len(value.getvalue()) if is_memory else os.fstat(value.fileno()).st_size
-        return value.tell() < size
-    return False
+        # A device has no size, and a compressed file is longer than its size.
+        return not 0 < size == value.tell() if is_read_only else value.tell() < size
+    return is_read_only
 
 
 def may_reach_numpy(protocols: Classes) -> bool:

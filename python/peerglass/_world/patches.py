@@ -23,6 +23,12 @@ class Watcher:
     def __repr__(self) -> str:
         return repr(self.watched)
 
+    def __eq__(self, other: object) -> bool:
+        return self.watched == unwatched(other)
+
+    def __hash__(self) -> int:
+        return hash(self.watched)
+
 
 def unwatched(value: Any) -> Any:
     # `isinstance` would wake the lazy proxies that some packages export.
