@@ -46,9 +46,12 @@ pub(crate) struct Contents {
     /// The same for the folders above those entries, and for those that the patterns name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) parents: Vec<(RawPath, Vec<u8>)>,
-    /// The names of shared entries that resemble that of an excluded entry, each in that one's folder.
+    /// For each share, its folder joined with each shared name that resembles an excluded one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) namesakes: Vec<RawPath>,
+    /// Some entries at the top of each folder with patterns, and their modification times.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) times: Vec<(RawPath, u64)>,
     /// The limits for sending and for receiving.
     pub(crate) limits: [Option<SavedLimit>; 2],
     /// The kept downloads, by id.

@@ -238,20 +238,42 @@ fn a_pattern_follows_its_folder_without_a_match_and_after_an_absence() {
 }
 
 #[test]
-fn a_folder_that_is_moved_to_another_disk_keeps_its_patterns_until_they_are_lifted() {
+fn only_a_copy_that_replaces_a_folder_gets_its_patterns() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);
-    for folder in ["course", "usb/course"] {
-        teacher.write(&format!("{folder}/sheet"), "1");
-        teacher.write(&format!("{folder}/key/a"), "secret");
+    teacher.write("course/sheet", "1");
+    teacher.write("course/key/a", "secret");
+    share(&teacher, &["course", "--exclude=key"]).fine();
+    for copy in ["staff", "restored"] {
+        let paths = ["course", copy].map(|it| teacher.path(it));
+        let copied = std::process::Command::new("cp")
+            .arg("-pR")
+            .args(paths)
+            .status();
+        assert!(copied.unwrap().success());
     }
-    teacher.write("other/course/sheet.key", "22");
-    share(&teacher, &["course", "--exclude=*key"]).fine();
+    teacher.write("next/course/key/a", "public!");
+    let bytes = |arguments: &[&str]| share(&teacher, arguments).fine().json()["bytes"].clone();
+    assert_eq!(bytes(&["staff"]), 7);
     fs::remove_dir_all(teacher.path("course")).unwrap();
-    assert_eq!(share(&teacher, &["other/course"]).json()["bytes"], 2);
-    assert_eq!(share(&teacher, &["usb/course"]).json()["bytes"], 1);
-    share(&teacher, &["usb/course", "--exclude=!*"]).fine();
-    assert_eq!(share(&teacher, &["usb/course"]).json()["bytes"], 7);
+    assert_eq!(bytes(&["staff"]), 7);
+    assert_eq!(bytes(&["next/course"]), 7);
+    assert_eq!(bytes(&["restored"]), 1);
+    assert_eq!(bytes(&["restored", "--exclude=!*"]), 7);
+    assert_eq!(bytes(&["restored"]), 7);
+}
+
+#[test]
+fn sharing_a_subfolder_does_not_make_a_public_namesake_new() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/exam-dates", "1");
+    teacher.write("course/week/exam", "secret");
+    share(&teacher, &["course", "--exclude=/week/exam"]).fine();
+    share(&teacher, &["course/week"]).fine();
+    teacher.write("saved", "secret");
+    rename(teacher.path("saved"), teacher.path("course/week/exam")).unwrap();
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 1);
 }
 
 #[test]

@@ -10,8 +10,9 @@ use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
+use super::copied::{former_folder, originals, remember_times};
 use super::listing::Omitted;
-use super::moved::{following_moves, former_folder, remember};
+use super::moved::{following_moves, remember};
 use super::walk::has_entry;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error};
@@ -154,7 +155,8 @@ impl Excludes {
         let at = |path: &RawPath| excludes.iter().find(|it| it.0 == *path).map(|it| &it.1);
         let lists = [same.map(|it| &it.2), at(&canonical), at(&as_named(path))];
         let mut lists = lists.into_iter().flatten();
-        let first = (lists.next()).or_else(|| at(former_folder(&canonical.path(), &self.0)?));
+        let first = (lists.next())
+            .or_else(|| at(&RawPath::of(&former_folder(&canonical.path(), &self.0)?)));
         let mut patterns = first.cloned().unwrap_or_default();
         for pattern in lists.flatten() {
             if !is_negation(pattern) && !patterns.contains(pattern) {
@@ -246,6 +248,8 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
     let top = resolved(&request.path.path());
     let patterns = &request.exclude;
     remember(saved, &top, patterns, omitted);
+    remember_times(saved, &top, excludes_any(patterns));
+    let is_copy = originals(&top, saved).next().is_some();
     let Contents {
         excludes,
         identities,
@@ -261,6 +265,9 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
         identities.extend(identity.map(|it| (canonical, it, patterns.clone())));
         identities.drain(..identities.len().saturating_sub(MAX_IDENTITIES));
         excludes.extend(spellings.into_iter().map(|it| (it, patterns.clone())));
+    } else if is_copy {
+        // It must not get the patterns of its original when that is gone.
+        excludes.push((canonical, Vec::new()));
     }
 }
 

@@ -29,16 +29,12 @@ pub(super) struct Decisions {
 
 /// What a share lacks, as far as the next one needs to know.
 pub(super) struct Omitted {
-    pub(super) excluded: Vec<Exclusion>,
-    /// The entries that could not be read, by their paths in the share.
-    pub(super) unread: Vec<PathBuf>,
-}
-
-/// An entry that a pattern has excluded.
-pub(super) struct Exclusion {
-    pub(super) subpath: PathBuf,
-    /// The names of shared entries that [resemble](resembles) its name.
+    /// The entries that patterns have excluded, by their paths in the share.
+    pub(super) excluded: Vec<PathBuf>,
+    /// The shared names that [resemble](resembles) one of theirs.
     pub(super) namesakes: Vec<OsString>,
+    /// The entries that could not be read.
+    pub(super) unread: Vec<PathBuf>,
 }
 
 /// The entries of a finished import that the user has to know of.
@@ -70,21 +66,18 @@ impl Decisions {
     }
 
     /// Returns the excluded entries that are remembered.
-    pub(super) fn exclusions(&self) -> Vec<Exclusion> {
-        let mut by_name = BTreeMap::new();
-        let mut namesakes = |name| {
-            let similar = self.shared_names.iter().filter(|it| resembles(name, it));
-            Vec::clone(
-                by_name
-                    .entry(name)
-                    .or_insert_with(|| similar.cloned().collect()),
-            )
-        };
-        let first = self.excluded.iter().take(MAX_EXCLUDED);
-        Vec::from_iter(first.map(|subpath| Exclusion {
-            subpath: subpath.clone(),
-            namesakes: namesakes(subpath.file_name().unwrap_or_default()),
-        }))
+    pub(super) fn remembered(&self) -> &[PathBuf] {
+        &self.excluded[..self.excluded.len().min(MAX_EXCLUDED)]
+    }
+
+    pub(super) fn namesakes(&self) -> Vec<OsString> {
+        let names = BTreeSet::from_iter(self.remembered().iter().filter_map(|it| it.file_name()));
+        let is_similar = |name: &&OsString| names.iter().any(|it| resembles(it, name));
+        self.shared_names
+            .iter()
+            .filter(is_similar)
+            .cloned()
+            .collect()
     }
 
     /// Returns the listing of the share at `top`. `held` has the entries that other roots serve.
@@ -99,11 +92,10 @@ impl Decisions {
                 entries.push(entry);
             }
         }
-        let first = self.excluded.iter().take(MAX_EXCLUDED);
         Listing {
             files: self.excluded.len() - self.excluded_folders,
             folders: self.excluded_folders,
-            excluded: Vec::from_iter(first.map(|it| shown(it))),
+            excluded: Vec::from_iter(self.remembered().iter().map(|it| shown(it))),
             repositories: self.repositories,
             elsewhere,
         }

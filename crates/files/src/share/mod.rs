@@ -1,5 +1,6 @@
 //! Sharing: the steps that a node performs. [`plan`] puts them in order.
 
+mod copied;
 mod excludes;
 mod listing;
 mod moved;
@@ -184,7 +185,8 @@ pub(crate) async fn import_share(
         Vec::from_iter(chosen.filter_map(|it| Some(it.path.strip_prefix(&top).ok()?.to_owned())))
     };
     let omitted = Omitted {
-        excluded: decisions.exclusions(),
+        excluded: decisions.remembered().to_vec(),
+        namesakes: decisions.namesakes(),
         unread: left_out(|why| why.is_failure() || matches!(why, Why::Unreadable(_))),
     };
     (service.persist_share(shared.ticket.cid, request, omitted)).await;

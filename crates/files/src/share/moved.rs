@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use peerglass_store::internal::{lasting_identity, under};
 
+use super::copied::former_folder;
 use super::listing::Omitted;
 use super::walk::walk;
 use crate::error::Error;
@@ -17,9 +18,15 @@ use crate::stores::overlap;
 /// Records what identifies the entries that the share of `top` has excluded, and their folders.
 /// What it knew of the entries below the folders that it could not read stays.
 pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], omitted: &Omitted) {
-    let Omitted { excluded, unread } = omitted;
-    follow_moved_share(saved, top);
-    let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(&it.subpath)));
+    let Omitted {
+        excluded,
+        namesakes,
+        unread,
+    } = omitted;
+    if let Some(former) = renamed_from(top, saved) {
+        relocate_entries(saved, &former, top);
+    }
+    let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(it)));
     // A share above or below may still exclude what this one includes.
     let others = Vec::from_iter(saved.excludes.iter().filter_map(|(folder, patterns)| {
         let folder = Some(folder.path()).filter(|it| it != top && overlap(it, top))?;
@@ -34,13 +41,10 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
             || !new.contains(&entry) && others.iter().any(|it| it(&entry, !entry.is_file()))
     };
     saved.excluded.retain(|(entry, _)| stays(entry));
-    saved.namesakes.retain(stays);
+    (saved.namesakes).retain(|it| it.path().parent() != Some(top));
+    (saved.namesakes).extend(namesakes.iter().map(|it| RawPath::of(&top.join(it))));
     let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
     (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
-    for entry in excluded {
-        let beside = |name| RawPath::of(&top.join(&entry.subpath).with_file_name(name));
-        saved.namesakes.extend(entry.namesakes.iter().map(beside));
-    }
     let named = patterns
         .iter()
         .map(|it| top.join(it.trim_start_matches(['!', '/'])));
@@ -57,38 +61,19 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     saved.parents.extend(present);
 }
 
-/// Returns the missing folder that `folder` was before a move to another disk, where nothing keeps
-/// its identity. It has excluded an entry that is now in `folder`, and either it had the same name,
-/// or that entry has the sign of such a move: it was last changed before it was created.
-pub(super) fn former_folder<'a>(folder: &Path, saved: &'a Contents) -> Option<&'a RawPath> {
-    let is_former = |old: &Path| {
-        let has_arrived = |entry: &Path| {
-            let found = folder.join(entry.strip_prefix(old).ok()?).metadata().ok()?;
-            let is_copied = || Some(found.modified().ok()? < found.created().ok()?);
-            Some(old.file_name() == folder.file_name() || is_copied()?)
-        };
-        let mut entries = saved.excluded.iter().map(|(at, _)| at.path());
-        !old.exists() && entries.any(|it| has_arrived(&it) == Some(true))
-    };
-    let mut all = saved.excludes.iter().map(|(old, _)| old);
-    all.rfind(|old| is_former(&old.path()))
+/// Returns the path at which the folder `top` was last shared with patterns.
+fn renamed_from(top: &Path, saved: &Contents) -> Option<PathBuf> {
+    let (identity, all) = (lasting_identity(top)?, &saved.identities);
+    let same = all.iter().find(|it| it.1 == identity)?;
+    // What is known of that path is of the folder that was last shared there.
+    (all.iter().rfind(|it| it.0 == same.0) == Some(same)).then(|| same.0.path())
 }
 
-/// Moves what is known of the entries of a share that was renamed or moved to `top`.
-fn follow_moved_share(saved: &mut Contents, top: &Path) {
-    let identity = lasting_identity(top);
-    let all = &saved.identities;
-    let former = match all.iter().find(|it| Some(&it.1) == identity.as_ref()) {
-        // What is known of that path is of the folder that was last shared there.
-        Some(same) => (all.iter().rfind(|it| it.0 == same.0) == Some(same)).then_some(&same.0),
-        None => former_folder(top, saved),
-    };
-    let Some(former) = former.map(RawPath::path) else {
-        return;
-    };
+/// Moves what is known of the entries of the folder `former` to `top`.
+fn relocate_entries(saved: &mut Contents, former: &Path, top: &Path) {
     let identified = saved.excluded.iter_mut().chain(&mut saved.parents);
     for path in identified.map(|it| &mut it.0).chain(&mut saved.namesakes) {
-        if let Ok(subpath) = path.path().strip_prefix(&former) {
+        if let Ok(subpath) = path.path().strip_prefix(former) {
             *path = RawPath::of(&under(top, subpath));
         }
     }
@@ -109,7 +94,9 @@ pub(super) fn following_moves(
     saved: &Contents,
 ) -> Result<Followed, Error> {
     let mut saved = saved.clone();
-    follow_moved_share(&mut saved, folder);
+    if let Some(former) = renamed_from(folder, &saved).or_else(|| former_folder(folder, &saved)) {
+        relocate_entries(&mut saved, &former, folder);
+    }
     let [entries, parents] = [&saved.excluded, &saved.parents].map(|it| departed(folder, it));
     let mut released = Vec::new();
     if entries.is_empty() && parents.is_empty() {
@@ -122,7 +109,10 @@ pub(super) fn following_moves(
         .iter()
         .map(|(at, _)| at)
         .filter(|at| excludes(at, true));
-    let own = Vec::from_iter(own);
+    let own = Vec::from_iter(own.map(|at| (name_of(at), at.symlink_metadata().is_err())));
+    let mut namesakes = Vec::from_iter(saved.namesakes.iter().map(RawPath::path));
+    namesakes.retain(|it| it.parent().is_some_and(|share| overlap(share, folder)));
+    let namesakes = BTreeSet::from_iter(namesakes.iter().map(|it| name_of(it)));
     let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
     walk(folder, true, |entry, is_directory| {
         if excludes(entry, is_directory) {
@@ -140,13 +130,11 @@ pub(super) fn following_moves(
         let has_moved =
             (former.as_ref()).is_some_and(|at| is_directory || is_name_kept(name_of(at), name));
         // An editor saves a file as a new one, so only its name or folder tells where it was.
-        let has_its_name = own.iter().any(|at| {
-            let fits = match name_of(at) {
-                old if old == name => at.symlink_metadata().is_err(),
-                old => !is_directory && resembles(old, name),
-            };
-            fits && !(saved.namesakes).contains(&RawPath::of(&at.with_file_name(name)))
-        });
+        let has_its_name = !namesakes.contains(name)
+            && own.iter().any(|&(old, has_vanished)| match old == name {
+                true => has_vanished,
+                false => !is_directory && resembles(old, name),
+            });
         let has_moved_along = renames.iter().any(|(old, new)| {
             (entry.strip_prefix(new)).is_ok_and(|below| excludes(&old.join(below), is_directory))
         });

@@ -1,0 +1,62 @@
+//! Recognises a folder that was moved to another disk, or restored from a backup. Its entries have
+//! new identities there, but keep their modification times.
+
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+use crate::raw_path::RawPath;
+use crate::saved::Contents;
+
+/// The number of entries of a folder whose times are saved. One has to stay unchanged.
+const SAMPLES: usize = 16;
+/// The maximum number of times, over all folders.
+const MAX_TIMES: usize = 256 * SAMPLES;
+
+/// Saves the times of some entries of `top` if it `has_patterns`.
+pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: bool) {
+    let times = &mut saved.times;
+    times.retain(|(entry, _)| entry.path().parent() != Some(top));
+    let entries = top.read_dir().into_iter().filter(|_| has_patterns);
+    let paths = entries.flatten().flatten().map(|it| it.path());
+    let samples = paths.filter_map(|it| Some((RawPath::of(&it), modified(&it)?)));
+    times.extend(samples.take(SAMPLES));
+    times.drain(..times.len().saturating_sub(MAX_TIMES));
+}
+
+/// Returns the other folders with patterns of which `folder` is a copy, newest first: it has one of
+/// their entries with the same time, and one that they have excluded.
+pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item = PathBuf> {
+    saved.times.iter().rev().filter_map(move |(entry, time)| {
+        let entry = entry.path();
+        let old = entry.parent().filter(|it| *it != folder)?;
+        let is_here = |at: PathBuf| {
+            at.strip_prefix(old)
+                .is_ok_and(|it| folder.join(it).exists())
+        };
+        (is_same_time(*time, modified(&folder.join(entry.file_name()?))?)
+            && saved.excluded.iter().any(|(at, _)| is_here(at.path())))
+        .then(|| old.to_owned())
+    })
+}
+
+/// Returns the original of `folder` if that is gone, unless `folder` has been shared since.
+pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> {
+    let own = RawPath::of(folder);
+    let is_new = saved.excludes.iter().all(|(known, _)| *known != own);
+    is_new.then(|| originals(folder, saved).find(|it| !it.exists()))?
+}
+
+/// Returns the modification time in microseconds, because NTFS has no nanoseconds.
+fn modified(path: &Path) -> Option<u64> {
+    let time = path.symlink_metadata().ok()?.modified().ok()?;
+    time.duration_since(UNIX_EPOCH)
+        .ok()?
+        .as_micros()
+        .try_into()
+        .ok()
+}
+
+/// FAT rounds a time to two seconds, and exFAT to a hundredth.
+fn is_same_time(old: u64, new: u64) -> bool {
+    old == new || new.is_multiple_of(10_000) && old.abs_diff(new) < 2_000_000
+}
