@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import Any
 
 import pytest
 from peerglass import PeerglassError
@@ -84,7 +85,7 @@ def test_an_assertion_in_a_clean_up_fails_the_test(start: str) -> None:
 
 
 def test_so_does_one_in_a_handler() -> None:
-    async def application(peer) -> None:
+    async def application(peer: Any) -> None:
         peer.on("topic")(lambda _: asserts_at_end())
         await peer.run()
 
@@ -99,6 +100,22 @@ def test_so_does_one_in_a_handler() -> None:
 
     with pytest.raises(AssertionError, match="planted"), World() as world:
         world.run(test(world))
+
+
+def test_a_variable_that_the_cancellation_has_left_unset_does_not() -> None:
+    cleaned: list[bool] = []
+
+    async def application(_: object) -> None:
+        try:
+            connection = await forever()
+        finally:
+            cleaned.append(True)
+            print(connection)
+
+    with World() as world:
+        world.start("bob", application)
+        world.run_for(1)
+    assert cleaned
 
 
 def test_so_does_one_in_a_generator() -> None:

@@ -8,6 +8,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use peerglass_store::disk::{Root, RootKind};
 use peerglass_store::{Cid, private};
 use serde::{Deserialize, Serialize};
 
@@ -82,6 +83,13 @@ impl Contents {
     /// Returns whether the share of `root` survives a restart of its daemon.
     pub(crate) fn is_persistent(&self, root: &Cid) -> bool {
         self.shares.contains_key(&root.to_string())
+    }
+
+    /// Removes the settings and listings of the shares that are not among the store's `roots`.
+    pub(crate) fn remove_ended_shares(&mut self, roots: &[Root]) {
+        let shared = || roots.iter().filter(|it| it.kind == RootKind::Shared);
+        (self.shares).retain(|cid, _| shared().any(|it| it.cid.to_string() == *cid));
+        (self.listed).retain(|offer| shared().any(|it| offer.is(&it.cid)));
     }
 
     /// Returns the one download that may write to `target`, because several would undo each other:

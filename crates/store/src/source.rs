@@ -65,8 +65,8 @@ pub enum ReadError {
     NotFound(Cid),
     /// A file has changed since it was shared.
     #[error(
-        "{path} has changed since it was shared, so its block {cid} is no longer there: share the \
-         file again if it was edited, or run `peerglass repair` if it is corrupt",
+        "{path} has changed since it was shared, so its block {cid} is no longer there: repeat \
+         the `share` if it was edited, or run `peerglass repair` if it is corrupt",
         path = path.display()
     )]
     SourceChanged {

@@ -137,7 +137,10 @@ class Failures:
         self._fail(error, f"never retrieved, in {origin.process}", origin.time)
 
     def _fail(self, error: BaseException, where: str, time: float) -> None:
-        errors = mistakes_in(error) if self._loop.is_ending else [error]
+        errors = [error]
+        if self._loop.is_ending:
+            # A `finally` may use a variable whose assignment the world has cancelled.
+            errors = [it for it in mistakes_in(error) if not isinstance(it, UnboundLocalError)]
         if errors and not self.first.done():
             add_note(errors[0], f"{where} at {time:.3f} s of World(seed={self._seed})")
             self.first.set_result(errors[0])

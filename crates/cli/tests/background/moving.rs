@@ -264,6 +264,34 @@ fn only_a_copy_that_replaces_a_folder_gets_its_patterns() {
 }
 
 #[test]
+fn share_says_once_that_a_file_which_was_excluded_by_name_is_gone() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    let files = ["course/a.tmp", "course/exam"];
+    for file in files {
+        teacher.write(file, "1");
+    }
+    share(&teacher, &["course", "--exclude=*.tmp", "--exclude=/exam"]).fine();
+    let is_told = || share(&teacher, &["course"]).fine().err.contains("is gone");
+    for file in files {
+        fs::remove_file(teacher.path(file)).unwrap();
+        assert_eq!(is_told(), file == "course/exam");
+    }
+    assert!(!is_told());
+}
+
+#[test]
+fn a_file_can_be_lifted_again_after_it_was_excluded_again() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/key/a", "1");
+    for (pattern, bytes) in [("/key/*", 0), ("!/key/a", 1), ("/key/a", 0), ("!/key/a", 1)] {
+        let shared = share(&teacher, &["course", "--exclude", pattern]).fine();
+        assert_eq!(shared.json()["bytes"], bytes, "{pattern}");
+    }
+}
+
+#[test]
 fn sharing_a_subfolder_does_not_make_a_public_namesake_new() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);
@@ -340,6 +368,7 @@ fn an_excluded_file_stays_excluded_while_its_name_only_grows() {
     let cases = [
         ("a.tex", "a.tex~", 1),
         ("a.tex", "a-final.tex", 1),
+        ("a b.tex", "A_B.tex", 1),
         ("a.tmp", "a.pdf", 3),
         ("draft-a.pdf", "a.pdf", 3),
     ];
@@ -352,7 +381,7 @@ fn an_excluded_file_stays_excluded_while_its_name_only_grows() {
         rename(teacher.path(&old_path), teacher.path(&new_path)).unwrap();
         let shared = share(&teacher, &[&folder]);
         assert_eq!(shared.json()["bytes"], bytes, "{new}");
-        assert_eq!(shared.err.contains("not its new name"), bytes == 3, "{new}");
+        assert_eq!(shared.err.contains("is now"), bytes == 3, "{new}");
     }
 }
 

@@ -117,6 +117,20 @@ fn keeping_a_file_inside_its_kept_folder_gets_a_warning() {
 }
 
 #[test]
+fn status_says_that_a_download_lacks_a_file_that_was_edited_since_in_long_tier() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    teacher.write("course/sheet", "not yet published");
+    let _keeper = node(&pupil, &[]);
+    keep(&pupil, &["teacher/course"]).fine();
+    until("it has a problem", || !kept(&pupil)[0]["problem"].is_null());
+    assert!(field(&kept(&pupil)[0], "problem").contains("no block has arrived"));
+    share(&teacher, &["course", "--publish"]).fine();
+    until("it is complete", || kept(&pupil)[0]["state"] == "complete");
+    assert!(kept(&pupil)[0]["problem"].is_null());
+}
+
+#[test]
 fn an_update_leaves_a_part_of_another_share_alone() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);

@@ -38,6 +38,7 @@ fn a_listing_outlives_a_kill_under_its_name_unless_it_was_ended() {
     share(&here, &["unlisted"]).fine();
     daemon.kill();
     here.run(&["unshare", "unshared-offline"]).fine();
+    assert!(!here.text("data/peerglass/daemon.json").contains("UNSHARED"));
     here.share(&["unlisted-offline", "unshared-offline"])
         .0
         .kill();

@@ -14,7 +14,7 @@ mod target;
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use peerglass_core::internal::backoff;
 use peerglass_core::plain::one_line;
@@ -445,7 +445,12 @@ fn summary(problem: &Error) -> String {
 fn meter(activity: watch::Sender<Activity>) -> Meter {
     Box::new(move |progress: Progress| {
         if progress.stage == Stage::Fetching && progress.sources > 0 {
-            activity.send_modify(|it| it.progress = Some((progress.done, progress.total)));
+            activity.send_modify(|it| {
+                let new = (progress.done, progress.total);
+                if it.progress.replace(new) != Some(new) {
+                    it.progressed = Some(Instant::now());
+                }
+            });
         }
     })
 }

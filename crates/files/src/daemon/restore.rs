@@ -2,7 +2,6 @@
 
 use peerglass_node::Ticket;
 use peerglass_node::internal::NodeExt;
-use peerglass_store::disk::RootKind;
 use peerglass_store::{Cid, parse_cid};
 
 use crate::error::{Error, READING_STORE, While};
@@ -65,12 +64,9 @@ impl Service {
         let chosen = self.options.chosen_limits();
         let saved = self.saved.clone();
         blocking(move || {
-            let mut roots = store.roots().while_doing(|| READING_STORE.to_owned())?;
-            roots.retain(|root| root.kind == RootKind::Shared);
+            let roots = store.roots().while_doing(|| READING_STORE.to_owned())?;
             let prune = |saved: &mut Contents| {
-                let is_shared = |cid: &str| roots.iter().any(|root| root.cid.to_string() == cid);
-                saved.shares.retain(|cid, _| is_shared(cid));
-                (saved.listed).retain(|offer| roots.iter().any(|root| offer.is(&root.cid)));
+                saved.remove_ended_shares(&roots);
                 for (stored, chosen) in saved.limits.iter_mut().zip([chosen.up, chosen.down]) {
                     // `over` is the limit that flags or settings chose when this one was saved.
                     stored.take_if(|stored| chosen.is_some() && chosen != stored.over);

@@ -47,7 +47,7 @@ pub struct Kept {
     /// The paths that the last update did not restore, because the receiver had deleted them.
     #[serde(default)]
     pub deleted: Vec<String>,
-    /// The error of the last attempt. The node tries again.
+    /// The error of the last attempt, or that this one is stalled. The node tries again.
     pub problem: Option<String>,
     /// The directory with the files that the last change of the copy has replaced or removed, which
     /// [`Files::undo`](crate::Files::undo) puts back.

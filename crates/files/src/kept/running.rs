@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use peerglass_store::DiskStore;
 use peerglass_store::update::{Bin, Mark};
@@ -12,6 +13,11 @@ use super::{Kept, KeptState, Record};
 
 const REPLACED: &str = "another `get` has put other content into the copy: `peerglass undo` with its \
                         path goes back, and repeating `get --keep` restores the kept version";
+
+/// The time without a new block after which a download says that it is stalled.
+const STALL: Duration = Duration::from_secs(30);
+const STALLED: &str = "no block has arrived lately: unless the link is very slow, the sender is away, \
+                       or has changed a file and has to share it again";
 
 /// The tasks, by the ids of their records.
 #[derive(Clone, Default)]
@@ -30,6 +36,8 @@ struct Task {
 pub(crate) struct Activity {
     /// The verified bytes and the total, while blocks are arriving.
     pub(crate) progress: Option<(u64, u64)>,
+    /// When `progress` last changed.
+    pub(crate) progressed: Option<Instant>,
     /// Whether the task has completed and recorded a version.
     pub(crate) has_arrived: bool,
     /// The error of the last fetch.
@@ -90,13 +98,19 @@ impl Running {
             (None, None) => (KeptState::Waiting, (0, 0)),
         };
         let fetch_error = activity.fetch_error.filter(|_| state == KeptState::Waiting);
+        let is_stalled = activity.progressed.is_some_and(|it| it.elapsed() > STALL);
+        let stalled = (state == KeptState::Fetching && is_stalled).then(|| STALLED.to_owned());
         let is_replaced = state == KeptState::Complete && record.is_replaced(store);
         let replaced = is_replaced.then(|| REPLACED.to_owned());
         Kept {
             state,
             done,
             total,
-            problem: activity.publication_error.or(fetch_error).or(replaced),
+            problem: activity
+                .publication_error
+                .or(fetch_error)
+                .or(stalled)
+                .or(replaced),
             ..kept
         }
     }

@@ -17,7 +17,7 @@ use super::walk::has_entry;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error};
 use crate::options::share::ShareOptions;
-use crate::patterns::{check_excludes, excluder};
+use crate::patterns::{check_excludes, excluder, has_wildcard};
 use crate::raw_path::RawPath;
 use crate::report::Reporter;
 use crate::requests::ShareRequest;
@@ -124,15 +124,17 @@ impl Excludes {
         warn_of_unused_exceptions(path, &earlier, given, reporter)?;
         let patterns = merge(&earlier, given);
         let excludes = excluder(&top, &patterns)?;
-        for (old, new) in followed
-            .released
-            .iter()
-            .filter(|it| !excludes(&it.1, false))
-        {
-            let [old, new] = [old, new].map(|it| name(it.strip_prefix(&top).unwrap_or(it)));
+        let shown = |it: &Path| name(it.strip_prefix(&top).unwrap_or(it)).to_string();
+        for (old, new) in &followed.lost {
+            let fate = match new {
+                Some(new) if excludes(new, false) => continue,
+                Some(new) => format!("is now {}", shown(new)),
+                None => "is gone, or has another name".to_owned(),
+            };
             reporter.warn(format_args!(
-                "{} excluded {old}, but not its new name {new}: if that is still private, share \
-                 again with an --exclude for it",
+                "the excluded {} {fate}: if it is still private, share {} again with an --exclude \
+                 for its new name",
+                shown(old),
                 name(path)
             ));
         }
@@ -226,12 +228,13 @@ impl Excludes {
 
 /// Appends the patterns `given` to the `saved` ones. The last pattern that matches decides, so a
 /// repeated exception takes along the exclusions that were added after it, unless the command
-/// orders them itself.
+/// orders them itself, or does nothing but name entries to lift.
 fn merge(saved: &[String], given: &[String]) -> Vec<String> {
+    let is_lifting = given.iter().all(|it| is_negation(it) && !has_wildcard(it));
     let with_successors = |pattern| {
         let later = saved
             .iter()
-            .skip_while(move |it| *it != pattern || !is_negation(it));
+            .skip_while(move |it| *it != pattern || !is_negation(it) || is_lifting);
         std::iter::once(pattern).chain(later.filter(|it| !is_negation(it) && !given.contains(it)))
     };
     let all = saved.iter().chain(given.iter().flat_map(with_successors));

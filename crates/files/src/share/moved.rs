@@ -10,7 +10,7 @@ use super::copied::former_folder;
 use super::listing::Omitted;
 use super::walk::walk;
 use crate::error::Error;
-use crate::patterns::{excluder, literal};
+use crate::patterns::{excluder, has_wildcard, literal};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
 use crate::stores::overlap;
@@ -82,8 +82,8 @@ fn relocate_entries(saved: &mut Contents, former: &Path, top: &Path) {
 /// What has become of the exclusions of a folder.
 pub(super) struct Followed {
     pub(super) patterns: Vec<String>,
-    /// The old and new paths of the excluded files that count as new under their new names.
-    pub(super) released: Vec<(PathBuf, PathBuf)>,
+    /// The excluded entries that were not followed, each with its new path if that is known.
+    pub(super) lost: Vec<(PathBuf, Option<PathBuf>)>,
 }
 
 /// Extends `patterns` to the entries of `folder` that were excluded at another path, or
@@ -98,10 +98,10 @@ pub(super) fn following_moves(
         relocate_entries(&mut saved, &former, folder);
     }
     let [entries, parents] = [&saved.excluded, &saved.parents].map(|it| departed(folder, it));
-    let mut released = Vec::new();
+    let mut lost = Vec::new();
     if entries.is_empty() && parents.is_empty() {
         let patterns = patterns.to_vec();
-        return Ok(Followed { patterns, released });
+        return Ok(Followed { patterns, lost });
     }
     let excludes = excluder(folder, patterns)?;
     // Namesakes are known only within the share whose patterns have excluded an entry.
@@ -143,10 +143,18 @@ pub(super) fn following_moves(
         if is_excluded {
             found.push((entry.to_owned(), is_directory));
         } else {
-            released.extend(former.map(|old| (old, entry.to_owned())));
+            lost.extend(former.map(|old| (old, Some(entry.to_owned()))));
         }
         is_excluded
     })?;
+    if found.is_empty() && renames.is_empty() && lost.is_empty() {
+        // What only a wildcard matches, such as `*.tmp`, comes and goes all the time.
+        let exact = Vec::from_iter(patterns.iter().filter(|it| !has_wildcard(it)).cloned());
+        let is_named = excluder(folder, &exact)?;
+        let mut paths = entries.into_iter().map(|(at, _)| at);
+        let gone = paths.find(|at| at.symlink_metadata().is_err() && is_named(at, false));
+        lost.extend(gone.map(|at| (at, None)));
+    }
     let spelling = |path: &Path| path.strip_prefix(folder).ok().map(literal);
     let renames = renames
         .iter()
@@ -166,7 +174,7 @@ pub(super) fn following_moves(
     all.extend(found.iter().filter_map(|(entry, _)| spelling(entry)));
     Ok(Followed {
         patterns: all,
-        released,
+        lost,
     })
 }
 
@@ -174,20 +182,28 @@ pub(super) fn following_moves(
 /// the file counts as new, as `a.tmp` does as `a.pdf`, or `draft-a.pdf` as `a.pdf`.
 fn is_name_kept(old: &OsStr, new: &OsStr) -> bool {
     let [old, new] = [old, new].map(OsStr::as_encoded_bytes);
-    let start = old.iter().zip(new).take_while(|(a, b)| a == b).count();
-    new[start..].ends_with(&old[start..])
+    let is_same = |(a, b): &(&u8, &u8)| folded(**a) == folded(**b);
+    let start = old.iter().zip(new).take_while(is_same).count();
+    let ends = old[start..].iter().rev().zip(new[start..].iter().rev());
+    start + ends.take_while(is_same).count() == old.len()
+}
+
+/// Removes differences of spelling: `Final exam` is the same name as `final_exam`.
+fn folded(byte: u8) -> u8 {
+    match byte {
+        b'-' | b'_' => b' ',
+        _ => byte.to_ascii_lowercase(),
+    }
 }
 
 /// Returns whether the names alone suggest a rename, which has at most added words or numbers:
 /// `exam2.pdf` or `old-exam.pdf` for `exam.pdf`, but not `example.pdf` or `exam.tex`.
 pub(super) fn resembles(old: &OsStr, new: &OsStr) -> bool {
     let words = |name: &OsStr| {
-        let stem = Path::new(name)
-            .file_stem()
-            .unwrap_or_default()
-            .to_string_lossy();
+        let stem = Path::new(name).file_stem().unwrap_or_default();
+        let stem = Vec::from_iter(stem.as_encoded_bytes().iter().copied().map(folded));
         let class = |it: &char| (it.is_alphabetic(), it.is_numeric());
-        let characters = Vec::from_iter(stem.chars());
+        let characters = Vec::from_iter(String::from_utf8_lossy(&stem).chars());
         let words = characters.chunk_by(|a, b| a.is_alphanumeric() && class(a) == class(b));
         Vec::from_iter(words.map(<[char]>::to_vec))
     };

@@ -219,7 +219,13 @@ pub(crate) fn unshare(store: &DiskStore, saved: &Saved, what: &Path) -> Result<V
         let kept = Some(record.describe());
         gone.push(Entry { kept, ..entry });
     }
-    match Collection::Shares.remove(Some(store), what) {
+    let others = Collection::Shares.remove(Some(store), what);
+    if let Ok(roots) = store.roots() {
+        // Otherwise a later share of the same content could inherit the listing. If this fails, as
+        // on a full disk, the next daemon does it.
+        let _ = saved.edit_blocking(|it| it.remove_ended_shares(&roots));
+    }
+    match others {
         Err(why) if why.code() == Code::NotFound && !gone.is_empty() => Ok(gone),
         others => Ok([gone, others?].concat()),
     }
