@@ -2,7 +2,7 @@
 //!
 //! Only the process that has opened the store changes the file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -87,9 +87,13 @@ impl Contents {
 
     /// Removes the settings and listings of the shares that are not among the store's `roots`.
     pub(crate) fn remove_ended_shares(&mut self, roots: &[Root]) {
-        let shared = || roots.iter().filter(|it| it.kind == RootKind::Shared);
-        (self.shares).retain(|cid, _| shared().any(|it| it.cid.to_string() == *cid));
-        (self.listed).retain(|offer| shared().any(|it| offer.is(&it.cid)));
+        let shared = roots.iter().filter(|it| it.kind == RootKind::Shared);
+        let shared = BTreeSet::from_iter(shared.map(|it| it.cid.to_string()));
+        self.shares.retain(|cid, _| shared.contains(cid));
+        (self.listed).retain(|it| {
+            it.root()
+                .is_some_and(|cid| shared.contains(&cid.to_string()))
+        });
     }
 
     /// Returns the one download that may write to `target`, because several would undo each other:

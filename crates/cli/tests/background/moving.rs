@@ -257,10 +257,15 @@ fn only_a_copy_that_replaces_a_folder_gets_its_patterns() {
     assert_eq!(bytes(&["staff"]), 7);
     fs::remove_dir_all(teacher.path("course")).unwrap();
     assert_eq!(bytes(&["staff"]), 7);
-    assert_eq!(bytes(&["next/course"]), 7);
+    for is_first in [true, false] {
+        let shared = share(&teacher, &["next/course"]).fine();
+        assert_eq!(shared.json()["bytes"], 7);
+        assert_eq!(shared.err.contains("does not get the patterns"), is_first);
+    }
     assert_eq!(bytes(&["restored"]), 1);
     assert_eq!(bytes(&["restored", "--exclude=!*"]), 7);
-    assert_eq!(bytes(&["restored"]), 7);
+    rename(teacher.path("restored"), teacher.path("renamed")).unwrap();
+    assert_eq!(bytes(&["renamed"]), 7);
 }
 
 #[test]
@@ -285,7 +290,9 @@ fn a_file_can_be_lifted_again_after_it_was_excluded_again() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);
     teacher.write("course/key/a", "1");
-    for (pattern, bytes) in [("/key/*", 0), ("!/key/a", 1), ("/key/a", 0), ("!/key/a", 1)] {
+    let general = [("/key/*", 0), ("!a", 1), ("/key/a", 0), ("!a", 0)];
+    let exact = [("!/key/a", 1), ("/key/a", 0), ("!/key/a", 1)];
+    for (pattern, bytes) in general.into_iter().chain(exact) {
         let shared = share(&teacher, &["course", "--exclude", pattern]).fine();
         assert_eq!(shared.json()["bytes"], bytes, "{pattern}");
     }

@@ -16,7 +16,7 @@ const REPLACED: &str = "another `get` has put other content into the copy: `peer
 
 /// The time without a new block after which a download says that it is stalled.
 const STALL: Duration = Duration::from_secs(30);
-const STALLED: &str = "no block has arrived lately: unless the link is very slow, the sender is away, \
+const STALLED: &str = "no block has arrived lately: unless a link or disk is very slow, the sender is away, \
                        or has changed a file and has to share it again";
 
 /// The tasks, by the ids of their records.

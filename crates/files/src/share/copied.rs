@@ -4,6 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
+use peerglass_store::internal::lasting_identity;
+
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
 
@@ -19,7 +21,12 @@ pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: boo
     let entries = top.read_dir().into_iter().filter(|_| has_patterns);
     let paths = entries.flatten().flatten().map(|it| it.path());
     let samples = paths.filter_map(|it| Some((RawPath::of(&it), modified(&it)?)));
-    times.extend(samples.take(SAMPLES));
+    // Archives have whole seconds, and often give all files one fixed date.
+    times.extend(
+        samples
+            .filter(|it| !it.1.is_multiple_of(1_000_000))
+            .take(SAMPLES),
+    );
     times.drain(..times.len().saturating_sub(MAX_TIMES));
 }
 
@@ -41,9 +48,21 @@ pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item =
 
 /// Returns the original of `folder` if that is gone, unless `folder` has been shared since.
 pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> {
-    let own = RawPath::of(folder);
-    let is_new = saved.excludes.iter().all(|(known, _)| *known != own);
+    let is_new = match lasting_identity(folder) {
+        Some(identity) => saved.identities.iter().all(|it| it.1 != identity),
+        None => saved.excludes.iter().all(|it| it.0.path() != folder),
+    };
     is_new.then(|| originals(folder, saved).find(|it| !it.exists()))?
+}
+
+/// Returns the last folder with exclusions that had the name of `folder` and is gone, and its
+/// patterns. It may be the original, with every sample changed.
+pub(super) fn missing_namesake<'a>(
+    folder: &Path,
+    saved: &'a Contents,
+) -> Option<(PathBuf, &'a [String])> {
+    let mut all = saved.excludes.iter().map(|(old, it)| (old.path(), &it[..]));
+    all.rfind(|(old, it)| old.file_name() == folder.file_name() && !it.is_empty() && !old.exists())
 }
 
 /// Returns the modification time in microseconds, because NTFS has no nanoseconds.

@@ -10,7 +10,7 @@ use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
-use super::copied::{former_folder, originals, remember_times};
+use super::copied::{former_folder, missing_namesake, originals, remember_times};
 use super::listing::Omitted;
 use super::moved::{following_moves, remember};
 use super::walk::has_entry;
@@ -107,6 +107,9 @@ impl Excludes {
             ));
         }
         let top = resolved(path);
+        if saved.is_empty() && given.is_empty() {
+            self.warn_of_missing_namesake(path, reporter);
+        }
         let followed = following_moves(&top, &saved, &self.0)?;
         let earlier = followed.patterns;
         for pattern in earlier
@@ -141,6 +144,21 @@ impl Excludes {
         Ok(patterns)
     }
 
+    /// Warns at the first share of `path` if it may have left its patterns on another disk.
+    fn warn_of_missing_namesake(&self, path: &Path, reporter: &Reporter) {
+        let top = resolved(path);
+        let is_new = self.0.excludes.iter().all(|it| it.0.path() != top);
+        if let Some((old, patterns)) = missing_namesake(&top, &self.0).filter(|_| is_new) {
+            reporter.warn(format_args!(
+                "{} does not get the patterns of the missing folder {} ({}): if it is that folder, \
+                 share it again with an --exclude for each",
+                name(path),
+                name(&old),
+                one_line(patterns.join(", "))
+            ));
+        }
+    }
+
     /// Returns the saved patterns of the folder at `path`, which may have been renamed since. A
     /// path also keeps its exclusions when it becomes a link, or another folder takes its place.
     fn of(&self, path: &Path) -> Vec<String> {
@@ -155,11 +173,16 @@ impl Excludes {
             .iter()
             .find(|(_, it, _)| Some(it) == identity.as_ref());
         let at = |path: &RawPath| excludes.iter().find(|it| it.0 == *path).map(|it| &it.1);
-        let lists = [same.map(|it| &it.2), at(&canonical), at(&as_named(path))];
+        let former = former_folder(&canonical.path(), &self.0).map(|it| RawPath::of(&it));
+        let former = former.as_ref().and_then(at);
+        let lists = [
+            same.map(|it| &it.2),
+            former,
+            at(&canonical),
+            at(&as_named(path)),
+        ];
         let mut lists = lists.into_iter().flatten();
-        let first = (lists.next())
-            .or_else(|| at(&RawPath::of(&former_folder(&canonical.path(), &self.0)?)));
-        let mut patterns = first.cloned().unwrap_or_default();
+        let mut patterns = lists.next().cloned().unwrap_or_default();
         for pattern in lists.flatten() {
             if !is_negation(pattern) && !patterns.contains(pattern) {
                 patterns.push(pattern.clone());
@@ -179,14 +202,12 @@ impl Excludes {
     /// Returns whether `folder` was shared with patterns, at any path.
     pub(super) fn recognizes(&self, folder: &Path) -> bool {
         let known = &self.0.identities;
-        let has_known_name = || {
-            known
-                .iter()
-                .any(|it| it.0.path().file_name() == folder.file_name())
+        let has_moved = || {
+            missing_namesake(folder, &self.0).is_some() && former_folder(folder, &self.0).is_some()
         };
         !known.is_empty()
             && (lasting_identity(folder).is_some_and(|id| known.iter().any(|it| it.1 == id))
-                || has_known_name() && former_folder(folder, &self.0).is_some())
+                || has_moved())
     }
 
     /// Returns those `relatives` of `path` that have patterns, with their patterns, unless the
@@ -230,7 +251,10 @@ impl Excludes {
 /// repeated exception takes along the exclusions that were added after it, unless the command
 /// orders them itself, or does nothing but name entries to lift.
 fn merge(saved: &[String], given: &[String]) -> Vec<String> {
-    let is_lifting = given.iter().all(|it| is_negation(it) && !has_wildcard(it));
+    let is_lifting = given.iter().all(|it| {
+        let rule = it.strip_prefix('!').filter(|it| !has_wildcard(it));
+        rule.is_some_and(|rule| is_anchored(rule) || saved.iter().any(|it| it == rule))
+    });
     let with_successors = |pattern| {
         let later = saved
             .iter()
@@ -252,7 +276,11 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
     let patterns = &request.exclude;
     remember(saved, &top, patterns, omitted);
     remember_times(saved, &top, excludes_any(patterns));
-    let is_copy = originals(&top, saved).next().is_some();
+    // An empty list says that the folder does not want the patterns of its possible original.
+    let is_kept = excludes_any(patterns)
+        || originals(&top, saved).next().is_some()
+        || missing_namesake(&top, saved).is_some();
+    let patterns = Vec::from_iter(patterns.iter().filter(|_| excludes_any(patterns)).cloned());
     let Contents {
         excludes,
         identities,
@@ -264,13 +292,10 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
     spellings.dedup();
     excludes.retain(|(folder, _)| !spellings.contains(folder));
     identities.retain(|(_, it, _)| Some(it) != identity.as_ref());
-    if excludes_any(patterns) {
+    if is_kept {
         identities.extend(identity.map(|it| (canonical, it, patterns.clone())));
         identities.drain(..identities.len().saturating_sub(MAX_IDENTITIES));
         excludes.extend(spellings.into_iter().map(|it| (it, patterns.clone())));
-    } else if is_copy {
-        // It must not get the patterns of its original when that is gone.
-        excludes.push((canonical, Vec::new()));
     }
 }
 

@@ -32,13 +32,17 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
         let folder = Some(folder.path()).filter(|it| it != top && overlap(it, top))?;
         excluder(&folder, patterns).ok()
     }));
+    let own = excluder(top, patterns).ok();
     let stays = |entry: &RawPath| {
         let entry = entry.path();
         let Ok(subpath) = entry.strip_prefix(top) else {
             return true;
         };
+        let is_directory = !entry.is_file();
+        let is_own =
+            new.contains(&entry) || own.as_ref().is_some_and(|it| it(&entry, is_directory));
         unread.iter().any(|it| subpath.starts_with(it))
-            || !new.contains(&entry) && others.iter().any(|it| it(&entry, !entry.is_file()))
+            || !is_own && others.iter().any(|it| it(&entry, is_directory))
     };
     saved.excluded.retain(|(entry, _)| stays(entry));
     (saved.namesakes).retain(|it| it.path().parent() != Some(top));
@@ -111,7 +115,7 @@ pub(super) fn following_moves(
         .filter(|at| excludes(at, true));
     let own = Vec::from_iter(own.map(|at| (name_of(at), at.symlink_metadata().is_err())));
     let mut namesakes = Vec::from_iter(saved.namesakes.iter().map(RawPath::path));
-    namesakes.retain(|it| it.parent().is_some_and(|share| overlap(share, folder)));
+    namesakes.retain(|it| it.parent().is_some_and(|share| share.starts_with(folder)));
     let namesakes = BTreeSet::from_iter(namesakes.iter().map(|it| name_of(it)));
     let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
     walk(folder, true, |entry, is_directory| {

@@ -128,10 +128,16 @@ impl Stores {
         found.map(|share| share.path)
     }
 
-    /// Removes the blocks that no share or copy needs. A running process does that itself.
+    /// Removes the blocks and listings that no share or copy needs. A running process does that itself.
     fn collect(&self) -> Result<(), Error> {
         for store in &self.0 {
             if let Store::Open(store) = store {
+                if let Ok(roots) = store.roots() {
+                    // A later share of the same content could inherit a listing. If this fails, as
+                    // on a full disk, the next daemon does it.
+                    let saved = Saved::new(store.dir());
+                    let _ = saved.edit_blocking(|it| it.remove_ended_shares(&roots));
+                }
                 let collected = store.collect();
                 collected.while_doing(|| "remove its index entry".to_owned())?;
             }
@@ -219,13 +225,7 @@ pub(crate) fn unshare(store: &DiskStore, saved: &Saved, what: &Path) -> Result<V
         let kept = Some(record.describe());
         gone.push(Entry { kept, ..entry });
     }
-    let others = Collection::Shares.remove(Some(store), what);
-    if let Ok(roots) = store.roots() {
-        // Otherwise a later share of the same content could inherit the listing. If this fails, as
-        // on a full disk, the next daemon does it.
-        let _ = saved.edit_blocking(|it| it.remove_ended_shares(&roots));
-    }
-    match others {
+    match Collection::Shares.remove(Some(store), what) {
         Err(why) if why.code() == Code::NotFound && !gone.is_empty() => Ok(gone),
         others => Ok([gone, others?].concat()),
     }
