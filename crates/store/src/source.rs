@@ -76,8 +76,8 @@ pub enum ReadError {
         cid: Cid,
     },
     /// A shared file no longer exists.
-    #[error("{path} was shared and is gone, and with it the block {cid}: put it back, or end the \
-             share with `peerglass unshare PATH`", path = path.display())]
+    #[error("{path} was shared and is gone, and with it the block {cid}: put it back, repeat the \
+             `share` of its folder, or end that with `peerglass unshare`", path = path.display())]
     SourceGone {
         /// The file.
         path: PathBuf,

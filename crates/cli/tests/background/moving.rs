@@ -375,7 +375,7 @@ fn an_excluded_file_stays_excluded_while_its_name_only_grows() {
     let cases = [
         ("a.tex", "a.tex~", 1),
         ("a.tex", "a-final.tex", 1),
-        ("a b.tex", "A_B.tex", 1),
+        ("ü b.tex", "Ü_B.tex", 1),
         ("a.tmp", "a.pdf", 3),
         ("draft-a.pdf", "a.pdf", 3),
     ];

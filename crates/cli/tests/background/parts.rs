@@ -131,6 +131,25 @@ fn status_says_that_a_download_lacks_a_file_that_was_edited_since_in_long_tier()
 }
 
 #[test]
+fn an_undo_takes_back_what_an_ordinary_download_has_added_since_an_update() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let mut versions = Vec::new();
+    for (file, flags) in [("course/sheet", &["--update"][..]), ("course/new/a", &[])] {
+        versions.push(tree(&pupil.path("course")));
+        teacher.write(file, "the second week");
+        let shared = share(&teacher, &["course"]).fine().json();
+        let get = ["get", field(&shared, "ticket"), "-o", "course"];
+        run(&pupil, &[&get, flags].concat()).fine();
+    }
+    while let Some(earlier) = versions.pop() {
+        pupil.run(&["undo", "course"]).fine();
+        assert!(tree(&pupil.path("course")) == earlier);
+    }
+}
+
+#[test]
 fn an_update_leaves_a_part_of_another_share_alone() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);

@@ -9,7 +9,7 @@ use peerglass_core::plain::one_line;
 use peerglass_store::disk::{Root, RootKind};
 use serde::{Deserialize, Serialize};
 
-use super::moved::resembles;
+use super::names::Name;
 use crate::hint::Hint;
 use crate::output_paths::is_same_path;
 use crate::report::Reporter;
@@ -31,7 +31,7 @@ pub(super) struct Decisions {
 pub(super) struct Omitted {
     /// The entries that patterns have excluded, by their paths in the share.
     pub(super) excluded: Vec<PathBuf>,
-    /// The shared names that [resemble](resembles) one of theirs.
+    /// The shared names that [resemble](Name::resembles) one of theirs.
     pub(super) namesakes: Vec<OsString>,
     /// The entries that could not be read.
     pub(super) unread: Vec<PathBuf>,
@@ -71,8 +71,11 @@ impl Decisions {
     }
 
     pub(super) fn namesakes(&self) -> Vec<OsString> {
-        let names = BTreeSet::from_iter(self.remembered().iter().filter_map(|it| it.file_name()));
-        let is_similar = |name: &&OsString| names.iter().any(|it| resembles(it, name));
+        let excluded = BTreeSet::from_iter(self.remembered().iter().map(|it| Name::of(it)));
+        let is_similar = |shared: &&OsString| {
+            let shared = Name::of(shared.as_ref());
+            excluded.iter().any(|it| it.resembles(&shared))
+        };
         self.shared_names
             .iter()
             .filter(is_similar)

@@ -4,6 +4,7 @@ mod copied;
 mod excludes;
 mod listing;
 mod moved;
+mod names;
 mod once;
 mod others;
 pub(crate) mod outcome;

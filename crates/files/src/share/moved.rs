@@ -1,13 +1,13 @@
 //! Keeps an excluded entry excluded after it has moved to where no pattern matches it.
 
 use std::collections::BTreeSet;
-use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use peerglass_store::internal::{lasting_identity, under};
 
 use super::copied::former_folder;
 use super::listing::Omitted;
+use super::names::Name;
 use super::walk::walk;
 use crate::error::Error;
 use crate::patterns::{excluder, has_wildcard, literal};
@@ -113,16 +113,16 @@ pub(super) fn following_moves(
         .iter()
         .map(|(at, _)| at)
         .filter(|at| excludes(at, true));
-    let own = Vec::from_iter(own.map(|at| (name_of(at), at.symlink_metadata().is_err())));
+    let own = Vec::from_iter(own.map(|at| (Name::of(at), at.symlink_metadata().is_err())));
     let mut namesakes = Vec::from_iter(saved.namesakes.iter().map(RawPath::path));
     namesakes.retain(|it| it.parent().is_some_and(|share| share.starts_with(folder)));
-    let namesakes = BTreeSet::from_iter(namesakes.iter().map(|it| name_of(it)));
+    let namesakes = BTreeSet::from_iter(namesakes.iter().map(|it| Name::of(it)));
     let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
     walk(folder, true, |entry, is_directory| {
         if excludes(entry, is_directory) {
             return true;
         }
-        let name = name_of(entry);
+        let name = Name::of(entry);
         let identity = (is_directory || !entries.is_empty())
             .then(|| lasting_identity(entry))
             .flatten();
@@ -132,12 +132,12 @@ pub(super) fn following_moves(
         };
         let former = old_path(&entries);
         let has_moved =
-            (former.as_ref()).is_some_and(|at| is_directory || is_name_kept(name_of(at), name));
+            (former.as_ref()).is_some_and(|at| is_directory || Name::of(at).is_kept_in(&name));
         // An editor saves a file as a new one, so only its name or folder tells where it was.
-        let has_its_name = !namesakes.contains(name)
-            && own.iter().any(|&(old, has_vanished)| match old == name {
-                true => has_vanished,
-                false => !is_directory && resembles(old, name),
+        let has_its_name = !namesakes.contains(&name)
+            && own.iter().any(|(old, has_vanished)| match *old == name {
+                true => *has_vanished,
+                false => !is_directory && old.resembles(&name),
             });
         let has_moved_along = renames.iter().any(|(old, new)| {
             (entry.strip_prefix(new)).is_ok_and(|below| excludes(&old.join(below), is_directory))
@@ -156,7 +156,7 @@ pub(super) fn following_moves(
         let exact = Vec::from_iter(patterns.iter().filter(|it| !has_wildcard(it)).cloned());
         let is_named = excluder(folder, &exact)?;
         let mut paths = entries.into_iter().map(|(at, _)| at);
-        let gone = paths.find(|at| at.symlink_metadata().is_err() && is_named(at, false));
+        let gone = paths.find(|at| at.symlink_metadata().is_err() && is_named(at, true));
         lost.extend(gone.map(|at| (at, None)));
     }
     let spelling = |path: &Path| path.strip_prefix(folder).ok().map(literal);
@@ -180,45 +180,6 @@ pub(super) fn following_moves(
         patterns: all,
         lost,
     })
-}
-
-/// Returns whether a rename has at most inserted something into a name, as a backup does. Otherwise
-/// the file counts as new, as `a.tmp` does as `a.pdf`, or `draft-a.pdf` as `a.pdf`.
-fn is_name_kept(old: &OsStr, new: &OsStr) -> bool {
-    let [old, new] = [old, new].map(OsStr::as_encoded_bytes);
-    let is_same = |(a, b): &(&u8, &u8)| folded(**a) == folded(**b);
-    let start = old.iter().zip(new).take_while(is_same).count();
-    let ends = old[start..].iter().rev().zip(new[start..].iter().rev());
-    start + ends.take_while(is_same).count() == old.len()
-}
-
-/// Removes differences of spelling: `Final exam` is the same name as `final_exam`.
-fn folded(byte: u8) -> u8 {
-    match byte {
-        b'-' | b'_' => b' ',
-        _ => byte.to_ascii_lowercase(),
-    }
-}
-
-/// Returns whether the names alone suggest a rename, which has at most added words or numbers:
-/// `exam2.pdf` or `old-exam.pdf` for `exam.pdf`, but not `example.pdf` or `exam.tex`.
-pub(super) fn resembles(old: &OsStr, new: &OsStr) -> bool {
-    let words = |name: &OsStr| {
-        let stem = Path::new(name).file_stem().unwrap_or_default();
-        let stem = Vec::from_iter(stem.as_encoded_bytes().iter().copied().map(folded));
-        let class = |it: &char| (it.is_alphabetic(), it.is_numeric());
-        let characters = Vec::from_iter(String::from_utf8_lossy(&stem).chars());
-        let words = characters.chunk_by(|a, b| a.is_alphanumeric() && class(a) == class(b));
-        Vec::from_iter(words.map(<[char]>::to_vec))
-    };
-    is_name_kept(old, new) && Path::new(old).extension() == Path::new(new).extension() && {
-        let [old, new] = [old, new].map(words);
-        new.starts_with(&old) || new.ends_with(&old)
-    }
-}
-
-fn name_of(entry: &Path) -> &OsStr {
-    entry.file_name().unwrap_or_default()
 }
 
 /// Returns `pattern` for the folder `to`, if it is for the entries of the folder `from`.

@@ -102,17 +102,29 @@ impl Operation {
         let found = new.symlink_metadata()?;
         let stamp = Some(Stamp::of(&found));
         if !exists(path)? {
-            let add = |it: &mut Self| {
-                it.log_file(path, stamp)
-                    .and_then(|()| rename_new(new, path))
-            };
-            return self.attempt(add).map(|()| false);
+            return self.add(new, path).map(|()| false);
         }
         if found.is_dir() || is_directory(path) {
             return Err(ErrorKind::AlreadyExists.into());
         }
         self.attempt(|it| displace(path, &it.slot(path, stamp)?, Some(new)))?;
         Ok(true)
+    }
+
+    /// Renames `new` to `path`, unless something is there.
+    pub(crate) fn add(&mut self, new: &Path, path: &Path) -> io::Result<()> {
+        self.attempt(|it| {
+            if !it.is_first && !exists(path)? {
+                it.log_file(path, Some(Stamp::of(&new.symlink_metadata()?)))?;
+            }
+            rename_new(new, path)
+        })
+    }
+
+    /// Declares that nothing will be displaced. That needs no bin, but one that exists must have
+    /// the additions too, or an undo would pass over them.
+    pub(crate) fn only_add(&mut self) {
+        self.is_first |= self.bin.directory().is_none();
     }
 
     /// Records a link that was just created at `path`.

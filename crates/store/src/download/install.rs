@@ -26,8 +26,8 @@ use crate::disk::record::FileRecord;
 use crate::error::IoContext;
 use crate::paths::under;
 use crate::platform::{
-    is_in_use, name_from_bytes, open_for_reading, open_for_sync, read_exact_at, rename_new,
-    symlink, sync_directory, sync_disk, sync_in_batch,
+    is_in_use, name_from_bytes, open_for_reading, open_for_sync, read_exact_at, symlink,
+    sync_directory, sync_disk, sync_in_batch,
 };
 use crate::{MAX_BLOCK, Metadata, Stamp, StorageError};
 
@@ -73,6 +73,8 @@ impl Output {
             let files = self.files.iter().map(|file| &file.path);
             self.guard.operation().check_room(files)?;
             self.restrict_replacements();
+        } else {
+            self.guard.operation().only_add();
         }
         match self.existing_entry {
             ExistingEntry::Nothing => self.rename()?,
@@ -205,7 +207,7 @@ impl Output {
             let target = name_from_bytes(&link.target).unwrap_or_default();
             let created = match self.overwrites_with_link(&path) {
                 true => self.put_link(&target, &path),
-                false if self.overwrite && self.existing_entry == ExistingEntry::Directory => {
+                false if self.existing_entry == ExistingEntry::Directory => {
                     symlink(&target, &path).and_then(|()| self.guard.operation().added(&path))
                 }
                 false => symlink(&target, &path),
@@ -263,7 +265,7 @@ impl Output {
     /// Renames, over an existing file or link only if the user has asked for that.
     fn put_in_place(&mut self, from: &Path, to: &Path, metadata: Metadata) -> io::Result<()> {
         if !self.overwrite {
-            return rename_new(from, to);
+            return self.guard.operation().add(from, to);
         }
         // An equal file stays, because a program may have it open.
         let is_same = have_same_bytes(from, to).unwrap_or(false);
@@ -329,10 +331,7 @@ impl Output {
                 continue;
             }
             self.remove_dangling_link(&path)?;
-            let created = match self.overwrite {
-                true => self.guard.operation().make_directory(&path),
-                false => fs::create_dir(&path),
-            };
+            let created = self.guard.operation().make_directory(&path);
             moved_any |= created.is_ok();
             // A link to a directory does not count: its target is outside the output.
             if !path.symlink_metadata().is_ok_and(|found| found.is_dir()) {
