@@ -150,6 +150,42 @@ fn an_undo_takes_back_what_an_ordinary_download_has_added_since_an_update() {
 }
 
 #[test]
+fn an_undo_with_another_data_directory_changes_nothing() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    teacher.write("course/sheet", "the second week");
+    let shared = share(&teacher, &["course"]).fine().json();
+    run(
+        &pupil,
+        &["get", "--update", field(&shared, "ticket"), "-o", "course"],
+    )
+    .fine();
+    let other = pupil.run(&["undo", "course", "--data-dir", "other"]);
+    other.fails(1, &["another data directory"]);
+    pupil.run(&["undo", "course"]).fine();
+    assert_eq!(pupil.read("course/sheet"), b"week 1");
+}
+
+#[test]
+fn an_ordinary_download_adds_the_twin_of_an_edited_file() {
+    for size in [10, (1 << 20) + 10] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        let mut content = teacher.file("course/a/config", size);
+        let (_daemon, shared) = publish_to(&teacher, &pupil);
+        pupil.fetch(&shared, "course");
+        teacher.write("course/b/c/d/config", &content);
+        content[size - 1] ^= 1;
+        pupil.write("course/a/config", &content);
+        let shared = share(&teacher, &["course"]).fine().json();
+        let get = ["get", field(&shared, "ticket"), "-o", "course"];
+        run(&pupil, &get).fails(1, &["1 entry is left out"]);
+        assert!(tree(&pupil.path("course/b")) == tree(&teacher.path("course/b")));
+        assert!(pupil.read("course/a/config") == content);
+    }
+}
+
+#[test]
 fn an_update_leaves_a_part_of_another_share_alone() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);

@@ -21,12 +21,14 @@ pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: boo
     let entries = top.read_dir().into_iter().filter(|_| has_patterns);
     let paths = entries.flatten().flatten().map(|it| it.path());
     let samples = paths.filter_map(|it| Some((RawPath::of(&it), modified(&it)?)));
-    // Archives have whole seconds, and often give all files one fixed date.
-    times.extend(
-        samples
-            .filter(|it| !it.1.is_multiple_of(1_000_000))
-            .take(SAMPLES),
-    );
+    let samples = Vec::from_iter(samples.take(SAMPLES));
+    // Some archives give all files one fixed date, which tells nothing.
+    if !samples
+        .iter()
+        .all(|it| it.1 == samples[0].1 && it.1.is_multiple_of(1_000_000))
+    {
+        times.extend(samples);
+    }
     times.drain(..times.len().saturating_sub(MAX_TIMES));
 }
 

@@ -107,8 +107,8 @@ impl Excludes {
             ));
         }
         let top = resolved(path);
-        if saved.is_empty() && given.is_empty() {
-            self.warn_of_missing_namesake(path, reporter);
+        if saved.is_empty() {
+            self.warn_of_missing_namesake(path, given, reporter);
         }
         let followed = following_moves(&top, &saved, &self.0)?;
         let earlier = followed.patterns;
@@ -145,10 +145,14 @@ impl Excludes {
     }
 
     /// Warns at the first share of `path` if it may have left its patterns on another disk.
-    fn warn_of_missing_namesake(&self, path: &Path, reporter: &Reporter) {
+    fn warn_of_missing_namesake(&self, path: &Path, given: &[String], reporter: &Reporter) {
         let top = resolved(path);
         let is_new = self.0.excludes.iter().all(|it| it.0.path() != top);
-        if let Some((old, patterns)) = missing_namesake(&top, &self.0).filter(|_| is_new) {
+        if let Some((old, patterns)) = missing_namesake(&top, &self.0).filter(|_| is_new)
+            && patterns
+                .iter()
+                .any(|it| !is_negation(it) && !given.contains(it))
+        {
             reporter.warn(format_args!(
                 "{} does not get the patterns of the missing folder {} ({}): if it is that folder, \
                  share it again with an --exclude for each",

@@ -116,7 +116,7 @@ pub(super) fn following_moves(
     let own = Vec::from_iter(own.map(|at| (Name::of(at), at.symlink_metadata().is_err())));
     let mut namesakes = Vec::from_iter(saved.namesakes.iter().map(RawPath::path));
     namesakes.retain(|it| it.parent().is_some_and(|share| share.starts_with(folder)));
-    let namesakes = BTreeSet::from_iter(namesakes.iter().map(|it| Name::of(it)));
+    let namesakes = BTreeSet::from_iter(namesakes.iter().map(|it| it.file_name()));
     let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
     walk(folder, true, |entry, is_directory| {
         if excludes(entry, is_directory) {
@@ -134,7 +134,7 @@ pub(super) fn following_moves(
         let has_moved =
             (former.as_ref()).is_some_and(|at| is_directory || Name::of(at).is_kept_in(&name));
         // An editor saves a file as a new one, so only its name or folder tells where it was.
-        let has_its_name = !namesakes.contains(&name)
+        let has_its_name = !namesakes.contains(&entry.file_name())
             && own.iter().any(|(old, has_vanished)| match *old == name {
                 true => *has_vanished,
                 false => !is_directory && old.resembles(&name),

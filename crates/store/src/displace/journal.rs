@@ -65,7 +65,8 @@ pub(crate) struct Journal {
 
 impl Journal {
     pub(super) fn create(directory: PathBuf) -> io::Result<Self> {
-        private::create(&directory.join(JOURNAL), HEADER)?;
+        let created = private::create(&directory.join(JOURNAL), HEADER);
+        created.inspect_err(|_| drop(fs::remove_dir(&directory)))?;
         Self::read(directory)
     }
 

@@ -38,6 +38,8 @@ pub(crate) struct Operation {
     was_vacant: bool,
     /// Whether there is no earlier state to go back to, so that additions need no journal.
     is_first: bool,
+    /// Whether nothing is displaced, so that the operation can do without its journal.
+    only_adds: bool,
     /// The steps to write before the first change.
     pub(crate) preface: Vec<Step>,
     journal: Option<Journal>,
@@ -53,6 +55,7 @@ impl Operation {
             was_vacant: is_missing || is_empty,
             is_first: is_missing || is_empty && bin.directory().is_none(),
             bin,
+            only_adds: false,
             preface: Vec::new(),
             journal: None,
             has_new_journal: false,
@@ -124,6 +127,7 @@ impl Operation {
     /// Declares that nothing will be displaced. That needs no bin, but one that exists must have
     /// the additions too, or an undo would pass over them.
     pub(crate) fn only_add(&mut self) {
+        self.only_adds = true;
         self.is_first |= self.bin.directory().is_none();
     }
 
@@ -195,9 +199,10 @@ impl Operation {
     /// Ends the operation, and with it an interrupted one that had nothing left to do.
     pub(crate) fn finish(&mut self) -> Result<(), StorageError> {
         match self.journal.take().or_else(|| self.interrupted()) {
-            Some(mut journal) => {
-                (journal.close_with(&Step::End)).doing("write", &journal.directory)
-            }
+            Some(mut journal) => match journal.close_with(&Step::End) {
+                Err(_) if self.only_adds => Ok(()),
+                closed => closed.doing("write", &journal.directory),
+            },
             None => Ok(()),
         }
     }
@@ -229,10 +234,14 @@ impl Operation {
     }
 
     fn log_addition(&mut self, step: &Step) -> io::Result<()> {
-        match self.is_first {
-            true => Ok(()),
-            false => self.log(step),
+        if self.is_first {
+            return Ok(());
         }
+        match self.log(step) {
+            Err(_) if self.only_adds => self.is_first = true,
+            logged => logged?,
+        }
+        Ok(())
     }
 
     /// Returns the journal of an operation that this one continues, so that one undo covers both.

@@ -4,6 +4,7 @@ use std::sync::{MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
+use super::open_file::WriteOutcome;
 use super::output::Location;
 use super::plan::{Action, Extent, Plan};
 use super::single_block::SingleBlockFile;
@@ -93,7 +94,13 @@ impl Download {
                     continue;
                 };
                 let put = open.put(&bytes, are_zero, offset)?;
-                self.lock().output.placed(file, bytes.len(), put)?;
+                let mut state = self.lock();
+                let is_source = state.plan.extent(number).is_some_and(|it| it.file == file);
+                if put == WriteOutcome::Differs && is_source {
+                    // Another file may need the block, which is not where it was expected to be.
+                    self.queue_copy(&mut state, block)?;
+                }
+                state.output.placed(file, bytes.len(), put)?;
             }
             let mut state = self.lock();
             if state.plan.set_present(number) {
@@ -196,21 +203,25 @@ impl Download {
                 });
                 state.plan.set_extent(number, Extent { file, offset, size });
             }
-            _ if block.data().len() > MAX_INLINE => {
-                // Commit its pending ancestors too, or garbage collection would find it
-                // unreachable.
-                let _gc_guard = self.store.pause_gc();
-                let flat = self.store.write_flat(std::slice::from_ref(block))?;
-                state.ops.extend(flat);
-                self.store.commit(state.take_ops())?;
-            }
-            _ => {
-                state.ops.push(Op::Inline(cid, block.data().clone()));
-                state.recent.insert(cid, block.data().clone());
-            }
+            _ => self.queue_copy(state, block)?,
         }
         state.progress.bytes += u64::from(size);
         state.uncommitted += u64::from(size);
+        Ok(())
+    }
+
+    /// Queues a copy of the block in the store.
+    fn queue_copy(&self, state: &mut State, block: &Block) -> Result<(), DownloadError> {
+        if block.data().len() > MAX_INLINE {
+            // Commit its pending ancestors too, or garbage collection would find it unreachable.
+            let _gc_guard = self.store.pause_gc();
+            let flat = self.store.write_flat(std::slice::from_ref(block))?;
+            state.ops.extend(flat);
+            self.store.commit(state.take_ops())?;
+        } else {
+            (state.ops).push(Op::Inline(*block.cid(), block.data().clone()));
+            state.recent.insert(*block.cid(), block.data().clone());
+        }
         Ok(())
     }
 
@@ -227,7 +238,9 @@ impl Download {
         };
         let file = state.output.file(extent.file)?;
         drop(state);
-        let data = file.and_then(|file| read_extent(&file, extent, &cid));
+        // The file may have been left out since, for a difference in another block.
+        let data =
+            (file.and_then(|file| read_extent(&file, extent, &cid))).or_else(|| self.stored(&cid));
         Ok(Block::trusted(
             cid,
             data.map_or_else(|| self.store.read(&cid), Ok)?,

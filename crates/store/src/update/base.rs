@@ -20,13 +20,17 @@ impl Record {
         let Some((mut last, _)) = Bin::of(&self.destination).last_since(mark) else {
             return Ok(());
         };
-        let is_file = |path| tree.get(path).is_some_and(|it| !it.is_directory());
-        let mut steps = last.steps.iter();
-        let base = match steps
-            .any(|it| matches!(it, Step::Put { path, new: Some(_), .. } if is_file(path)))
-        {
+        let is_file = |path: &Path| tree.get(path).is_some_and(|it| !it.is_directory());
+        let is_delivery = |step: &Step| match step {
+            Step::Put {
+                path, new: Some(_), ..
+            } => is_file(path),
+            Step::MadeDirectory(path) => tree.get(path).is_some(),
+            _ => false,
+        };
+        let base = match last.steps.iter().any(is_delivery) {
             true => self.base_for(tree),
-            // The undo will take back no delivered file, and so nothing of the record.
+            // The undo will take back no delivered entry, and so nothing of the record.
             false => Self::default().into_step(),
         };
         last.close_with(&base).doing("write", &last.directory)

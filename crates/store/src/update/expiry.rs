@@ -12,7 +12,7 @@ use crate::displace::{Bin, JOURNAL, Journal, Step, remove_empty};
 
 /// The time for which an operation can be undone.
 const MAX_AGE: Duration = Duration::from_secs(30 * 86_400);
-/// The maximum size of the files of all operations before the last one, in bytes.
+/// The maximum size of the files of all operations before the last that has any, in bytes.
 const MAX_BYTES: u64 = 1 << 30;
 /// The maximum number of operations that can be undone.
 const MAX_OPERATIONS: usize = 100;
@@ -23,12 +23,13 @@ pub fn expire(bin: &Bin, now: SystemTime) {
     let operations = bin.operations().into_iter();
     let journals = operations.filter_map(|(_, directory)| Journal::read(directory).ok());
     let mut later = 0;
-    let mut bytes = 0;
+    let (mut bytes, mut is_earlier) = (0, false);
     for journal in journals {
         let written = fs::metadata(journal.directory.join(JOURNAL)).and_then(|it| it.modified());
         let age = written.ok().and_then(|it| now.duration_since(it).ok());
-        if later > 0 {
-            let binned = journal.steps.iter().filter_map(Step::binned);
+        let mut binned = journal.steps.iter().filter_map(Step::binned).peekable();
+        let has_binned = binned.peek().is_some() && journal.can_be_undone();
+        if is_earlier {
             let found =
                 binned.flat_map(|(_, slot)| journal.directory.join(slot).symlink_metadata());
             bytes += found.map(|it| it.len()).sum::<u64>();
@@ -36,6 +37,7 @@ pub fn expire(bin: &Bin, now: SystemTime) {
         if age > Some(MAX_AGE) || bytes > MAX_BYTES || later >= MAX_OPERATIONS {
             delete_delivered(&journal);
         }
+        is_earlier |= has_binned;
         later += usize::from(journal.can_be_undone());
     }
     bin.remove_empty_rescues();

@@ -42,6 +42,13 @@ pub enum UpdateError {
     /// The destination of an undo does not exist.
     #[error("it was moved or deleted: move it back, or take single files from {}", .0.display())]
     Missing(PathBuf),
+    /// The data directory has no record of the download that is to be undone.
+    #[error(
+        "it was fetched with another data directory: name that with --data-dir, or take single \
+         files from {}",
+        .0.display()
+    )]
+    Unrecorded(PathBuf),
     /// The callback asked to stop.
     #[error("the update was cancelled")]
     Cancelled,

@@ -59,6 +59,10 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
         return Err(UpdateError::Missing(journal.directory));
     }
     let mut bases = Record::bases(&journal);
+    // Without the record, every delivered file would count as edited.
+    if bases.iter().any(|it| it.undone.is_some()) && !records.has(copy) {
+        return Err(UpdateError::Unrecorded(journal.directory));
+    }
     let mut record = records.load(copy);
     let paths = Vec::from_iter(journal.steps.iter().flat_map(paths_of).cloned());
     let base = record.excerpt(paths.iter()).into_step();

@@ -90,6 +90,9 @@ fn earlier_operations_expire_by_size_and_the_last_does_not() {
         term.expire_after(0);
         ["1/old/a", "2/old/a", "3/old/a"].map(|it| term.bin().join(it).exists())
     };
+    // An operation that only adds must not make the last files expire.
+    write(&term.sender(), "added", "4");
+    term.update(term.publish());
     assert_eq!(grow("3/old/large"), [true; 3]);
     assert_eq!(grow("2/old/large"), [false, false, true]);
 }
