@@ -357,6 +357,10 @@ fn patterns_cross_to_another_disk_under_a_new_name_or_a_new_parent() {
         };
         teacher.write("course/sheet", "1");
         teacher.write("course/key/a", "secret");
+        for number in 0..40 {
+            let unpacked = fs::File::create(teacher.path(&format!("course/{number}"))).unwrap();
+            unpacked.set_modified(std::time::UNIX_EPOCH).unwrap();
+        }
         let _daemon = node(&teacher, &[]);
         share(&teacher, &["course", "--exclude=/key/"]).fine();
         let paths = ["course", new].map(|it| teacher.path(it));

@@ -162,7 +162,7 @@ fn an_undo_with_another_data_directory_changes_nothing() {
     )
     .fine();
     let other = pupil.run(&["undo", "course", "--data-dir", "other"]);
-    other.fails(1, &["another data directory"]);
+    other.fails(1, &["has no record of it"]);
     pupil.run(&["undo", "course"]).fine();
     assert_eq!(pupil.read("course/sheet"), b"week 1");
 }

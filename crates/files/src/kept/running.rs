@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use super::{Kept, KeptState, Record};
 
 const REPLACED: &str = "another `get` has put other content into the copy: repeating `get --keep` \
-                        restores the kept version, and `peerglass undo` any file that was replaced";
+                        restores the kept version. If files were replaced, `peerglass undo` puts them back";
 
 /// The time without a new block after which a download says that it is stalled.
 const STALL: Duration = Duration::from_secs(30);

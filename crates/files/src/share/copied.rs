@@ -14,21 +14,19 @@ const SAMPLES: usize = 16;
 /// The maximum number of times, over all folders.
 const MAX_TIMES: usize = 256 * SAMPLES;
 
-/// Saves the times of some entries of `top` if it `has_patterns`.
+/// Saves the times of the oldest entries of `top` if it `has_patterns`.
 pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: bool) {
     let times = &mut saved.times;
     times.retain(|(entry, _)| entry.path().parent() != Some(top));
     let entries = top.read_dir().into_iter().filter(|_| has_patterns);
     let paths = entries.flatten().flatten().map(|it| it.path());
-    let samples = paths.filter_map(|it| Some((RawPath::of(&it), modified(&it)?)));
-    let samples = Vec::from_iter(samples.take(SAMPLES));
-    // Some archives give all files one fixed date, which tells nothing.
-    if !samples
-        .iter()
-        .all(|it| it.1 == samples[0].1 && it.1.is_multiple_of(1_000_000))
-    {
-        times.extend(samples);
-    }
+    let mut all = Vec::from_iter(paths.filter_map(|it| Some((modified(&it)?, it))));
+    all.sort_unstable();
+    // An archive may give all its files one fixed date in whole seconds, which tells nothing.
+    let is_fixed = |same: &[(u64, _)]| same.len() > 1 && same[0].0.is_multiple_of(1_000_000);
+    let telling = all.chunk_by(|a, b| a.0 == b.0).filter(|it| !is_fixed(it));
+    let oldest = telling.flatten().take(SAMPLES);
+    times.extend(oldest.map(|(time, path)| (RawPath::of(path), *time)));
     times.drain(..times.len().saturating_sub(MAX_TIMES));
 }
 

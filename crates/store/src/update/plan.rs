@@ -44,8 +44,8 @@ pub enum UpdateError {
     Missing(PathBuf),
     /// The data directory has no record of the download that is to be undone.
     #[error(
-        "it was fetched with another data directory: name that with --data-dir, or take single \
-         files from {}",
+        "this data directory has no record of it: give the one that fetched it with --data-dir, \
+         or first `get` its present version there again. The earlier files are in {}",
         .0.display()
     )]
     Unrecorded(PathBuf),
