@@ -50,9 +50,9 @@ pub(crate) struct Contents {
     /// For each share, its folder joined with each shared name that resembles an excluded one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) namesakes: Vec<RawPath>,
-    /// Some entries at the top of each folder with patterns, and their modification times.
+    /// Some entries at the top of each folder with patterns, with their times and sizes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) times: Vec<(RawPath, u64)>,
+    pub(crate) times: Vec<(RawPath, (u64, u64))>,
     /// The limits for sending and for receiving.
     pub(crate) limits: [Option<SavedLimit>; 2],
     /// The kept downloads, by id.

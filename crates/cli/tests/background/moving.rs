@@ -366,6 +366,7 @@ fn patterns_cross_to_another_disk_under_a_new_name_or_a_new_parent() {
         let paths = ["course", new].map(|it| teacher.path(it));
         let moved = std::process::Command::new("mv").args(paths).status();
         assert!(moved.unwrap().success());
+        teacher.write(&format!("{new}/key/b"), "secret");
         for _ in 0..2 {
             assert_eq!(share(&teacher, &[shared]).fine().json()["bytes"], 1);
         }

@@ -14,33 +14,28 @@ const SAMPLES: usize = 16;
 /// The maximum number of times, over all folders.
 const MAX_TIMES: usize = 256 * SAMPLES;
 
-/// Saves the times of the oldest entries of `top` if it `has_patterns`.
+/// Saves the times and sizes of some entries of `top` if it `has_patterns`.
 pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: bool) {
     let times = &mut saved.times;
     times.retain(|(entry, _)| entry.path().parent() != Some(top));
     let entries = top.read_dir().into_iter().filter(|_| has_patterns);
     let paths = entries.flatten().flatten().map(|it| it.path());
-    let mut all = Vec::from_iter(paths.filter_map(|it| Some((modified(&it)?, it))));
-    all.sort_unstable();
-    // An archive may give all its files one fixed date in whole seconds, which tells nothing.
-    let is_fixed = |same: &[(u64, _)]| same.len() > 1 && same[0].0.is_multiple_of(1_000_000);
-    let telling = all.chunk_by(|a, b| a.0 == b.0).filter(|it| !is_fixed(it));
-    let oldest = telling.flatten().take(SAMPLES);
-    times.extend(oldest.map(|(time, path)| (RawPath::of(path), *time)));
+    let samples = paths.filter_map(|it| Some((RawPath::of(&it), time_and_size(&it)?)));
+    times.extend(samples.take(SAMPLES));
     times.drain(..times.len().saturating_sub(MAX_TIMES));
 }
 
 /// Returns the other folders with patterns of which `folder` is a copy, newest first: it has one of
-/// their entries with the same time, and one that they have excluded.
+/// their entries with the same time and size, and one that they have excluded.
 pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item = PathBuf> {
-    saved.times.iter().rev().filter_map(move |(entry, time)| {
+    saved.times.iter().rev().filter_map(move |(entry, sample)| {
         let entry = entry.path();
         let old = entry.parent().filter(|it| *it != folder)?;
         let is_here = |at: PathBuf| {
             at.strip_prefix(old)
                 .is_ok_and(|it| folder.join(it).exists())
         };
-        (is_same_time(*time, modified(&folder.join(entry.file_name()?))?)
+        (is_same(*sample, time_and_size(&folder.join(entry.file_name()?))?)
             && saved.excluded.iter().any(|(at, _)| is_here(at.path())))
         .then(|| old.to_owned())
     })
@@ -65,17 +60,17 @@ pub(super) fn missing_namesake<'a>(
     all.rfind(|(old, it)| old.file_name() == folder.file_name() && !it.is_empty() && !old.exists())
 }
 
-/// Returns the modification time in microseconds, because NTFS has no nanoseconds.
-fn modified(path: &Path) -> Option<u64> {
-    let time = path.symlink_metadata().ok()?.modified().ok()?;
-    time.duration_since(UNIX_EPOCH)
-        .ok()?
-        .as_micros()
-        .try_into()
-        .ok()
+/// Returns the modification time in microseconds, because NTFS has no nanoseconds, and the size of a
+/// file, because an archive may give all files one date.
+fn time_and_size(path: &Path) -> Option<(u64, u64)> {
+    let found = path.symlink_metadata().ok()?;
+    let time = found.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
+    let size = if found.is_file() { found.len() } else { 0 };
+    Some((time.as_micros().try_into().ok()?, size))
 }
 
 /// FAT rounds a time to two seconds, and exFAT to a hundredth.
-fn is_same_time(old: u64, new: u64) -> bool {
-    old == new || new.is_multiple_of(10_000) && old.abs_diff(new) < 2_000_000
+fn is_same((old, old_size): (u64, u64), (new, new_size): (u64, u64)) -> bool {
+    old_size == new_size
+        && (old == new || new.is_multiple_of(10_000) && old.abs_diff(new) < 2_000_000)
 }
