@@ -128,7 +128,8 @@ impl Stores {
         found.map(|share| share.path)
     }
 
-    /// Removes the blocks and listings that no share or copy needs. A running process does that itself.
+    /// Removes the blocks and listings that no share or copy needs. A running process does that
+    /// itself.
     fn collect(&self) -> Result<(), Error> {
         for store in &self.0 {
             if let Store::Open(store) = store {
