@@ -13,8 +13,11 @@
 //! | before the invitation of its recipient or author | it is held (`groups/holding.rs`) |
 //! | after the removal of its author | the removal lists what the author wrote as a member |
 //! | before the message that it answers | the history is sorted (`history/order.rs`) |
+//!
+//! `groups/stale.rs` handles what this peer has sent by a list that was out of date.
 
 mod holding;
+mod stale;
 
 use std::collections::BTreeSet;
 
@@ -223,6 +226,7 @@ impl Chat {
             }
             self.report_removal(&id, &group, old, cx);
             self.roster.set_group(&id, group, cx);
+            self.cancel_group_messages(&id, old, cx);
         }
     }
 
@@ -302,15 +306,11 @@ impl Chat {
     ) -> Result<(), &'static str> {
         let id = message.get("GROUP_ID").filter(|id| id.len() <= 128);
         let id = id.ok_or("it names no group")?.to_owned();
-        let creator = creator_in(message);
-        let known = self.roster.groups().get(&id).map(|group| &group.creator);
-        let is_other_group = creator
-            .as_ref()
-            .zip(known)
-            .is_some_and(|(one, other)| one != other);
         let result = match message.kind {
-            _ if is_other_group => Err("it is for another group of this name"),
             Kind::GroupCreate => self.on_group_create(sender, message, &id, cx),
+            _ if self.is_for_namesake(sender, message, &id) => {
+                Err("it is for another group of this name")
+            }
             Kind::GroupUpdate => self.on_group_update(sender, message, &id, cx),
             _ if self.hold(sender, message, &id, cx) => return Ok(()),
             _ => self.on_group_message(sender, message, &id, cx),
@@ -326,6 +326,22 @@ impl Chat {
         result
     }
 
+    /// Returns whether a message is for another group than the one that this peer knows as `id`.
+    fn is_for_namesake(&self, sender: &Sender, message: &Message, id: &str) -> bool {
+        let Some(group) = self.roster.groups().get(id) else {
+            return false;
+        };
+        let creator = match message.kind {
+            Kind::GroupCreate => Some(sender.who.clone()),
+            _ => creator_in(message),
+        };
+        // A creator's departure is its last message to a group, so it has made a new one since.
+        let is_from_former_creator = sender.who == group.creator
+            && !group.has(&sender.who)
+            && !self.inbox.is_duplicate(sender, message);
+        is_from_former_creator || creator.is_some_and(|it| it != group.creator)
+    }
+
     fn on_group_create(
         &mut self,
         sender: &Sender,
@@ -334,18 +350,21 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         let (mut members, has_me) = self.parse_members(message, "MEMBERS");
-        let known = self.roster.groups().get(id);
+        let before = self.roster.groups().get(id).map(|it| it.members.clone());
         if !has_me {
             // Recorded drop reason: this peer is not a member.
             return Err("it is about a group of others");
-        } else if known.is_some_and(|group| group.creator != sender.who) {
-            if self.inbox.is_new(sender, message, cx) {
+        } else if self.is_for_namesake(sender, message, id) {
+            // The inbox does not remember it, or a repetition would be acknowledged.
+            let message_id = message.get("MESSAGE_ID").unwrap_or_default();
+            let is_same = |it: &Entry| it.id == message_id && it.from.as_ref() == Some(&sender.who);
+            if !self.history.of_group(id).any(is_same) {
                 let summary =
                     format!("cannot add you to their group {id}: you are in another of that name");
                 self.add_entry_from(sender, message, What::Deed, summary, cx);
             }
             return Err("it is about a group that somebody else made");
-        } else if known.is_none() && self.roster.groups().len() >= cx.config().groups {
+        } else if before.is_none() && self.roster.groups().len() >= cx.config().groups {
             return Err("this peer is in as many groups as it can be");
         } else if members.len() > cx.config().members {
             return Err("its group has too many members");
@@ -355,6 +374,9 @@ impl Chat {
             let mut group = Group::new(sender.who.clone(), members);
             group.added_at = message.lines.number(CLOCK).unwrap_or_default();
             self.roster.set_group(id, group, cx);
+            if let Some(before) = before {
+                self.on_members_changed(id, &before, message, cx);
+            }
             let name = message.get("GROUP_NAME").unwrap_or(id);
             let summary = format!("added you to the group {name}");
             self.add_entry_from(sender, message, What::Deed, summary, cx);
@@ -422,6 +444,7 @@ impl Chat {
             }
         };
         self.add_entry_from(sender, message, What::Deed, summary, cx);
+        self.on_members_changed(id, &before, message, cx);
         Ok(())
     }
 

@@ -20,6 +20,7 @@
 //!
 //! Messages for a remote contact who does not answer on the LAN go by mail instead (`remote.rs`).
 
+mod composing;
 mod held;
 
 use core::time::Duration;
@@ -30,13 +31,13 @@ use peerglass_core::{Cx, Peer, Saved, Time};
 
 use crate::Chat;
 use crate::files::Progress;
-use crate::history::{CLOCK, Delivery, Entry, What};
+use crate::history::Delivery;
 use crate::interface::{Config, Event, Timer};
 use crate::lines::Style;
 use crate::message::{Kind, Message};
 use crate::people::{Person, Who};
 use crate::roster::{Acknowledges, WROTE, endpoints};
-use crate::user::{Scope, Token, split};
+use crate::user::{Scope, split};
 
 /// The `STATUS` of an acknowledgement that rejects a message.
 pub(crate) const REFUSED: &str = "REFUSED";
@@ -157,6 +158,13 @@ impl Outbox {
         open.map(|(number, _)| *number)
     }
 
+    /// Like `waiting_for`, for the messages of one kind in the group `id`.
+    pub(crate) fn of_group(&self, id: &str, kind: Kind, who: &Who) -> Vec<u64> {
+        let is_selected = |draft: &Message| draft.kind == kind && draft.get("GROUP_ID") == Some(id);
+        let numbers = self.waiting_for(who);
+        Vec::from_iter(numbers.filter(|number| is_selected(&self.pending[number].draft)))
+    }
+
     /// Returns a waiting message and its expiry.
     pub(crate) fn outgoing(&self, number: u64) -> Option<(&Message, Time)> {
         let outgoing = self.pending.get(&number)?;
@@ -170,151 +178,6 @@ impl Outbox {
     }
 }
 
-/// Composing messages.
-impl Chat {
-    /// Generates a random message id.
-    pub(crate) fn random_id(cx: &mut Cx<'_, Self>) -> String {
-        format!("{:016x}", cx.rng().bits())
-    }
-
-    /// Returns a token for a message that is sent now.
-    pub(crate) fn token<'a>(user: &'a str, scope: Scope, cx: &Cx<'_, Self>) -> Token<'a> {
-        Token {
-            user,
-            expiry: (cx.now() + cx.config().ttl).as_secs(),
-            scope: scope.word(),
-        }
-    }
-
-    /// Sends a direct message.
-    pub(crate) fn send_dm(&mut self, to: &str, text: &str, cx: &mut Cx<'_, Self>) {
-        let Some(who) = self.roster.resolve_receiver(to, cx) else {
-            return;
-        };
-        if let Err(why) = Self::check_text(text, cx) {
-            return Self::refuse(why, cx);
-        }
-        let id = Self::random_id(cx);
-        let now = cx.now().as_secs();
-        let draft = Message::draft(Kind::Dm)
-            .with("CONTENT", text)
-            .with("TIMESTAMP", now)
-            .with("MESSAGE_ID", &id)
-            .with("TOKEN", "");
-        self.submit(draft, What::Dm, text, &[who], cx);
-    }
-
-    /// Checks that `text` is valid message content.
-    pub(crate) fn check_text(text: &str, cx: &Cx<'_, Self>) -> Result<(), String> {
-        let limit = cx.config().text;
-        if text.trim().is_empty() {
-            Err("there is nothing to say".to_owned())
-        } else if text.contains(['\n', '\r', '\0']) {
-            Err("a message is one line: send one for each".to_owned())
-        } else if text.len() > limit {
-            let length = text.len();
-            Err(format!(
-                "the text has {length} bytes, and a message holds {limit}: say it in parts, or send \
-                 a file"
-            ))
-        } else {
-            Ok(())
-        }
-    }
-
-    /// Returns whether the outbox has capacity, and refuses the current command if it is full.
-    pub(crate) fn require_room(&self, cx: &mut Cx<'_, Self>) -> bool {
-        let limit = cx.config().outbox;
-        let has_room = self.outbox.pending.len() < limit;
-        if !has_room {
-            let why = format!("{limit} messages wait to be delivered already: try again later");
-            Self::refuse(why, cx);
-        }
-        has_room
-    }
-
-    /// Queues a message. Returns its entry number, or `None` if the outbox is full.
-    pub(crate) fn submit(
-        &mut self,
-        draft: Message,
-        what: What,
-        text: &str,
-        to: &[Who],
-        cx: &mut Cx<'_, Self>,
-    ) -> Option<u64> {
-        self.require_room(cx)
-            .then(|| self.enqueue(draft, what, text, to, cx))
-    }
-
-    /// Saves a message in the history and the outbox, and starts delivery to each recipient.
-    /// Returns its entry number.
-    ///
-    /// A command calls [`Chat::require_room`] before it changes any state, and then queues all its
-    /// messages, so that the recipients learn of the whole change.
-    pub(crate) fn enqueue(
-        &mut self,
-        draft: Message,
-        what: What,
-        text: &str,
-        to: &[Who],
-        cx: &mut Cx<'_, Self>,
-    ) -> u64 {
-        let until = cx.now() + cx.config().patience;
-        let to = to.iter().filter(|who| !self.roster.is_blocked(who));
-        let to: Vec<Who> = to.cloned().collect();
-        let entry = self.own_entry(&draft, what, text, &to, cx);
-        let number = self.add_entry(entry, draft.lines.number(CLOCK), cx);
-        let outgoing = Outgoing {
-            draft,
-            open: to.iter().cloned().collect(),
-            held_by: BTreeSet::new(),
-            until,
-        };
-        if !outgoing.open.is_empty() {
-            cx.save((Outbox::ROW, number), outgoing.save());
-            self.outbox.pending.insert(number, outgoing);
-            self.arm_expiry_timers(cx);
-        }
-        for who in &to {
-            // Receiving a post does not make a peer a saved contact.
-            if what != What::Post {
-                self.roster.save_person(who, true, cx);
-            }
-            self.send_next(who, cx);
-        }
-        number
-    }
-
-    /// Builds the history entry for a message or action of this peer.
-    pub(crate) fn own_entry(
-        &self,
-        draft: &Message,
-        what: What,
-        text: &str,
-        to: &[Who],
-        cx: &Cx<'_, Self>,
-    ) -> Entry {
-        let names: Vec<String> = to.iter().map(|who| self.roster.label(who)).collect();
-        Entry {
-            number: 0,
-            at: cx.now().as_secs(),
-            what,
-            from: None,
-            name: names.join(", "),
-            group: draft.get("GROUP_ID").map(str::to_owned),
-            text: text.to_owned(),
-            id: draft.get("MESSAGE_ID").unwrap_or_default().to_owned(),
-            stamp: draft.get("TIMESTAMP").unwrap_or_default().to_owned(),
-            is_sealed: to.iter().all(Who::is_ours),
-            to: to
-                .iter()
-                .map(|who| (who.clone(), Delivery::Waiting))
-                .collect(),
-        }
-    }
-}
-
-/// Sending.
 impl Chat {
     /// Sends the next pending message to `who`, unless one is already in flight.
     pub(crate) fn send_next(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
@@ -630,7 +493,7 @@ impl Chat {
     }
 
     /// Records the outcome of a message for one recipient, and stops sending it to that recipient.
-    fn finish_delivery(
+    pub(crate) fn finish_delivery(
         &mut self,
         number: u64,
         who: &Who,
@@ -651,12 +514,21 @@ impl Chat {
         let Some(outgoing) = self.outbox.pending.get_mut(&number) else {
             return;
         };
-        outgoing.open.remove(who);
+        let is_failed_invitation = outgoing.open.remove(who)
+            && (outgoing.draft.kind, delivery) == (Kind::GroupCreate, Delivery::Failed);
+        let group = outgoing
+            .draft
+            .get("GROUP_ID")
+            .filter(|_| is_failed_invitation);
+        let group = group.map(str::to_owned);
         if outgoing.open.is_empty() {
             self.outbox.pending.remove(&number);
             cx.unsave((Outbox::ROW, number));
         } else {
             cx.save((Outbox::ROW, number), outgoing.save());
+        }
+        if let Some(id) = group {
+            self.on_invitation_failed(&id, who, cx);
         }
     }
 

@@ -222,7 +222,7 @@ impl Person {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LookupError {
     Unknown,
-    /// The labels of the peers that match.
+    /// The full names of the peers that match.
     Ambiguous(Vec<String>),
 }
 
@@ -346,37 +346,37 @@ impl People {
         })
     }
 
-    /// Returns the shortest unambiguous name of a peer. `find` resolves it to the same peer.
+    /// Returns the user name of a peer, or its full name if another peer has that user name too.
     pub(crate) fn label(&self, who: &Who) -> String {
-        let Some(person) = self.all.get(who) else {
-            return match who {
-                Who::Key(key) => format!("#{}", key.short()),
-                Who::User(user) => user.clone(),
-            };
+        let is_unique = |person: &&Person| {
+            let mut namesakes = self.namesakes(who, person.short());
+            !namesakes.any(|(_, other)| other.has_precedence() || !person.has_precedence())
         };
-        let short = person.short();
-        let same_name_peers = self
-            .all
-            .iter()
-            .filter(|(other, person)| *other != who && person.short().eq_ignore_ascii_case(short));
-        let is_unambiguous = !same_name_peers
-            .clone()
-            .any(|(_, other)| other.has_precedence() || !person.has_precedence());
-        match who {
-            _ if is_unambiguous => short.to_owned(),
-            Who::Key(key) => {
-                // An impostor can generate a key with the same first digits.
-                let digits = key.short();
-                let collides =
-                    |other: &Who| matches!(other, Who::Key(other) if other.short() == digits);
-                if same_name_peers.map(|(other, _)| other).any(collides) {
-                    format!("{short}#{}", key.fingerprint())
-                } else {
-                    format!("{short}#{digits}")
-                }
-            }
-            Who::User(user) => user.clone(),
+        match self.all.get(who).filter(is_unique) {
+            Some(person) => person.short().to_owned(),
+            None => self.full_name(who),
         }
+    }
+
+    /// Returns a name that `find` resolves to this peer, whatever the others call themselves.
+    fn full_name(&self, who: &Who) -> String {
+        let key = match who {
+            Who::Key(key) => key,
+            Who::User(user) => return user.clone(),
+        };
+        let (short, digits) = (self.all.get(who).map_or("", Person::short), key.short());
+        // An impostor can generate a key with the same first digits.
+        let collides = |other: &Who| matches!(other, Who::Key(other) if other.short() == digits);
+        match self.namesakes(who, short).any(|(other, _)| collides(other)) {
+            true => format!("{short}#{}", key.fingerprint()),
+            false => format!("{short}#{digits}"),
+        }
+    }
+
+    /// Returns the peers other than `who` with the user name `short`.
+    fn namesakes(&self, who: &Who, short: &str) -> impl Iterator<Item = (&Who, &Person)> {
+        self.iter()
+            .filter(move |(other, it)| *other != who && it.short().eq_ignore_ascii_case(short))
     }
 
     /// Resolves a name, a user id, or a name with a fingerprint prefix. An unknown peer that is
@@ -408,7 +408,7 @@ impl People {
             [] => Err(LookupError::Unknown),
             [(who, _)] => Ok((*who).clone()),
             several => Err(LookupError::Ambiguous(
-                several.iter().map(|(who, _)| self.label(who)).collect(),
+                several.iter().map(|(who, _)| self.full_name(who)).collect(),
             )),
         }
     }

@@ -34,13 +34,14 @@ impl Chat {
                 return Self::refuse(why, cx);
             }
         };
+        // First, because the new key is no member, and must not inherit a group's messages.
+        self.drop_from_groups(&old, cx);
         for number in self.outbox.readdress(&old, &new, cx) {
             self.mail_outbox.cancel(number, &old);
             Self::save_entries(self.history.readdress(number, &old, &new), cx);
             self.readdress_share(number, &new, cx);
         }
         self.end_shares_with(&old, "the offer ends with their old key", cx);
-        self.drop_from_groups(&old, cx);
         self.roster.forget_person(&old, cx);
         self.roster.save_person(&new, true, cx);
         self.roster.emit_presence(&new, Event::Here, cx);

@@ -51,6 +51,12 @@ impl History {
             .filter(move |entry| entry.group.as_deref() == Some(group))
     }
 
+    /// Returns the entries of a group whose timestamps are greater than `clock`.
+    pub(crate) fn of_group_after(&self, group: &str, clock: u64) -> impl Iterator<Item = &Entry> {
+        self.of_group(group)
+            .filter(move |entry| self.clock(entry) > clock)
+    }
+
     fn clock_after<'a>(&self, entries: impl Iterator<Item = &'a Entry>, least: u64) -> u64 {
         entries
             .map(|entry| self.clock(entry).saturating_add(1))

@@ -20,18 +20,9 @@ impl Chat {
             return;
         };
         outgoing.held_by.insert(who.clone());
-        let group = outgoing
-            .draft
-            .get("GROUP_ID")
-            .and_then(|id| self.roster.groups().get(id));
-        if group.is_some_and(|group| !group.has(who)) {
-            // The recipient has left the group, so no invitation is on its way.
-            self.finish_delivery(number, who, Delivery::Failed, cx);
-        } else {
-            let in_flight = &mut self.outbox.in_flight;
-            in_flight.retain(|to, flight| to != who || flight.outgoing != number);
-            self.mark(number, who, Delivery::Waiting, cx);
-        }
+        let in_flight = &mut self.outbox.in_flight;
+        in_flight.retain(|to, flight| to != who || flight.outgoing != number);
+        self.mark(number, who, Delivery::Waiting, cx);
         self.send_next(who, cx);
     }
 

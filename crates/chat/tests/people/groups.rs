@@ -3,7 +3,7 @@
 use peerglass_chat::{Command, Delivery, Event};
 
 use crate::secrets::{advised_trust, lose_key};
-use crate::world::{World, crash, dm, execute, restart, run, user, world};
+use crate::world::{World, crash, dm, execute, restart, run, separate, user, world};
 
 pub(crate) fn invite(names: &[&str]) -> Command {
     Command::Invite {
@@ -16,6 +16,18 @@ pub(crate) fn say(text: &str) -> Command {
     let group = "tea".into();
     let text = text.to_owned();
     Command::Group { group, text }
+}
+
+/// Removes a member, or leaves the group.
+pub(crate) fn remove(name: Option<&str>) -> Command {
+    let (group, name) = ("tea".into(), name.map(str::to_owned));
+    Command::Expel { group, name }
+}
+
+/// Returns the number of warnings to a user that contain `words`.
+fn warnings(sim: &World, who: u32, words: &str) -> usize {
+    let is_match = |event: &&Event| matches!(event, Event::Warning(why) if why.contains(words));
+    user(sim, who).events.iter().filter(is_match).count()
 }
 
 /// Returns the peers that were shown this text.
@@ -100,10 +112,111 @@ fn two_groups_of_one_name_stay_separate() {
     execute(&mut sim, 0, say("not for carol's group"));
     run(&mut sim, 2);
     assert_eq!(receivers(&sim, "not for carol's group"), [0u32; 0]);
-    assert_eq!(
-        user(&sim, 0).deliveries()["not for carol's group"],
-        Delivery::Failed
+    assert_eq!(warnings(&sim, 0, "no one else in tea reads this"), 1);
+}
+
+#[test]
+fn a_user_who_has_declined_an_invitation_can_be_invited_again() {
+    let mut sim = world(5, 2, 0.3, 0.1);
+    run(&mut sim, 120);
+    execute(&mut sim, 2, invite(&["bob"]));
+    run(&mut sim, 60);
+    execute(&mut sim, 0, invite(&["bob", "dave"]));
+    run(&mut sim, 60);
+    assert_eq!(warnings(&sim, 0, "GROUP ADD tea bob invites bob again"), 1);
+    execute(&mut sim, 3, say("without bob"));
+    execute(&mut sim, 1, remove(None));
+    run(&mut sim, 60);
+    execute(&mut sim, 0, invite(&["bob"]));
+    run(&mut sim, 60);
+    execute(&mut sim, 3, say("with bob"));
+    run(&mut sim, 60);
+    assert_eq!(receivers(&sim, "without bob"), [0]);
+    assert_eq!(receivers(&sim, "with bob"), [0, 1]);
+}
+
+#[test]
+fn a_creator_who_has_left_cannot_replace_the_group_by_a_new_one() {
+    let mut sim = world(5, 2, 0.3, 0.1);
+    run(&mut sim, 120);
+    for command in [
+        invite(&["bob", "carol"]),
+        remove(None),
+        invite(&["bob", "dave"]),
+        invite(&["erin"]),
+        say("new"),
+    ] {
+        execute(&mut sim, 0, command);
+    }
+    run(&mut sim, 120);
+    execute(&mut sim, 1, say("old"));
+    run(&mut sim, 60);
+    assert_eq!(receivers(&sim, "old"), [2]);
+    assert_eq!(receivers(&sim, "new"), [3, 4]);
+}
+
+#[test]
+fn a_queued_message_does_not_go_to_a_member_who_was_removed() {
+    let mut sim = world(5, 2, 0.0, 0.0);
+    run(&mut sim, 2);
+    execute(&mut sim, 0, invite(&["bob", "carol"]));
+    run(&mut sim, 2);
+    crash(&mut sim, 2);
+    separate(&mut sim, 0, 1, 20);
+    execute(&mut sim, 0, remove(Some("carol")));
+    execute(&mut sim, 1, say("about carol"));
+    run(&mut sim, 120);
+    restart(&mut sim, 2);
+    run(&mut sim, 120);
+    execute(&mut sim, 0, invite(&["carol"]));
+    run(&mut sim, 120);
+    assert_eq!(receivers(&sim, "about carol"), [0]);
+}
+
+#[test]
+fn an_author_learns_that_a_new_member_was_left_out() {
+    let mut sim = world(5, 2, 0.0, 0.0);
+    run(&mut sim, 2);
+    execute(&mut sim, 0, invite(&["bob"]));
+    run(&mut sim, 2);
+    execute(&mut sim, 1, say("before"));
+    run(&mut sim, 2);
+    separate(&mut sim, 0, 1, 20);
+    execute(&mut sim, 0, invite(&["carol"]));
+    run(&mut sim, 2);
+    execute(&mut sim, 1, say("after"));
+    run(&mut sim, 120);
+    assert_eq!(receivers(&sim, "after"), [0]);
+    let warning = "your last message in tea did not go to carol";
+    assert_eq!(warnings(&sim, 1, warning), 1);
+}
+
+#[test]
+fn the_names_that_an_ambiguous_name_suggests_are_accepted() {
+    let mut sim = world(5, 2, 0.0, 0.0);
+    run(&mut sim, 2);
+    let (name, status) = (Some("Bob".to_owned()), None);
+    execute(
+        &mut sim,
+        2,
+        Command::Profile {
+            user: None,
+            name,
+            status,
+        },
     );
+    run(&mut sim, 10);
+    execute(&mut sim, 0, dm("bob", "hi"));
+    run(&mut sim, 1);
+    let advice = user(&sim, 0).events.iter().find_map(|event| match event {
+        Event::Refused { why } => Some(why.split_once("type one of ")?.1.to_owned()),
+        _ => None,
+    });
+    for name in advice.unwrap().split(", ") {
+        execute(&mut sim, 0, dm(name, "hi"));
+    }
+    run(&mut sim, 2);
+    assert_eq!(receivers(&sim, "hi"), [1, 2]);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use peerglass_chat::{Chat, Command, Config, Delivery, Event};
 use peerglass_core::{Peer, Protocol};
 
-use crate::groups::{invite, receivers, say};
+use crate::groups::{invite, receivers, remove, say};
 use crate::world::{Harness, NOW, World, crash, dm, execute, restart, run, separate, user, world};
 
 /// Alice has created a group of bob and carol, but cannot reach carol for a minute.
@@ -14,11 +14,6 @@ fn late_invitation() -> World {
     execute(&mut sim, 0, invite(&["bob", "carol"]));
     run(&mut sim, 1);
     sim
-}
-
-fn remove(name: Option<&str>) -> Command {
-    let (group, name) = ("tea".into(), name.map(str::to_owned));
-    Command::Expel { group, name }
 }
 
 #[test]

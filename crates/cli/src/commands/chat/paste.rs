@@ -3,7 +3,7 @@
 //! The wire format (LSNP) has no line breaks within a message, so each line becomes a message of
 //! its own. The first line selects the receiver. A later line of a text is never run as a command.
 //! A paste that begins with a command and names another receiver later must consist of commands
-//! only.
+//! only. So must one that begins with `POST` in a conversation, where it may be an HTTP request.
 
 use peerglass_chat::Command;
 use peerglass_core::internal::{pasted, redact};
@@ -12,6 +12,8 @@ use super::typed::{self, ParsedLine};
 
 const MIXED: &str = "nothing was sent: the pasted lines mix commands and text. Paste the text \
                      after DM NAME, POST or GROUP ID";
+const PUBLIC: &str = "nothing was sent: the pasted lines begin with POST, which writes to everyone. \
+                      Paste them after DM NAME or GROUP ID, or type DM first to post them";
 
 /// Returns the lines of `input` that are not blank.
 pub(super) fn lines(input: &str) -> impl Iterator<Item = &str> {
@@ -32,6 +34,9 @@ pub(super) fn read(input: &str, in_conversation: bool) -> Vec<ParsedLine> {
         // Mail programs and terminals wrap an invitation.
         ParsedLine::Meet(word) if later.iter().all(is_text) => {
             return vec![ParsedLine::Meet(word + &rest.concat())];
+        }
+        ParsedLine::Submit(Command::Post { .. }) if in_conversation && !is_redirected => {
+            return vec![ParsedLine::Usage(PUBLIC)];
         }
         _ if is_text(&first) || in_conversation && !names_receiver(&first) && !is_redirected => {
             return vec![ParsedLine::Text(input.to_owned())];
@@ -117,6 +122,19 @@ mod tests {
         }
         let mixed = read("POST hello\nDM carol a secret\nand more", false);
         assert_eq!(mixed, [ParsedLine::Usage(MIXED)]);
+    }
+
+    #[test]
+    fn a_pasted_http_request_does_not_leave_a_conversation() {
+        let request = "POST /login HTTP/1.1\nAuthorization: secret";
+        assert_eq!(read(request, true), [ParsedLine::Usage(PUBLIC)]);
+        assert_eq!(
+            read(&format!("DM bob {request}"), true),
+            each(&[
+                "DM bob POST /login HTTP/1.1",
+                "DM bob Authorization: secret"
+            ])
+        );
     }
 
     #[test]

@@ -1,0 +1,89 @@
+//! Corrects what this peer has sent by a member list that turns out to be out of date.
+//!
+//! | this peer learns that | remedy |
+//! |---|---|
+//! | a recipient is no longer a member | its undelivered messages fail |
+//! | a member was added before a message | the author is told; the audience of a text never grows |
+//! | an invitation has failed | the creator takes that user off the list |
+
+use std::collections::BTreeSet;
+
+use peerglass_core::Cx;
+
+use crate::Chat;
+use crate::history::{CLOCK, Delivery, Entry, What};
+use crate::interface::Event;
+use crate::message::{Kind, Message};
+use crate::people::Who;
+
+impl Chat {
+    /// Handles a message that has changed the members of the group `id` from `before`.
+    pub(super) fn on_members_changed(
+        &mut self,
+        id: &str,
+        before: &BTreeSet<Who>,
+        change: &Message,
+        cx: &mut Cx<'_, Self>,
+    ) {
+        let Some(after) = self.roster.groups().get(id).map(|it| it.members.clone()) else {
+            return;
+        };
+        for who in before.difference(&after) {
+            self.cancel_group_messages(id, who, cx);
+        }
+        if let Some(clock) = change.lines.number(CLOCK) {
+            for who in after.difference(before) {
+                self.warn_if_omitted(id, who, clock, cx);
+            }
+        }
+    }
+
+    /// Fails the messages of the group `id` that wait for `who`.
+    pub(super) fn cancel_group_messages(&mut self, id: &str, who: &Who, cx: &mut Cx<'_, Self>) {
+        for number in self.outbox.of_group(id, Kind::GroupMessage, who) {
+            self.finish_delivery(number, who, Delivery::Failed, cx);
+        }
+        self.send_next(who, cx);
+    }
+
+    /// Warns if this peer has written to the group since `who` was added at `clock`.
+    fn warn_if_omitted(&self, id: &str, who: &Who, clock: u64, cx: &mut Cx<'_, Self>) {
+        let is_omitted =
+            |it: &&Entry| it.what == What::Group && it.from.is_none() && !it.to.contains_key(who);
+        let messages = match self
+            .history
+            .of_group_after(id, clock)
+            .filter(is_omitted)
+            .count()
+        {
+            0 => return,
+            1 => "message".to_owned(),
+            count => format!("{count} messages"),
+        };
+        let name = self.roster.label(who);
+        cx.emit(Event::Warning(format!(
+            "your last {messages} in {id} did not go to {name}, because you had not heard that \
+             {name} was added: repeat what {name} should read"
+        )));
+    }
+
+    /// Takes `who` out of the group `id` after the invitation has failed, unless another is pending.
+    pub(crate) fn on_invitation_failed(&mut self, id: &str, who: &Who, cx: &mut Cx<'_, Self>) {
+        let is_invited = !self.outbox.of_group(id, Kind::GroupCreate, who).is_empty();
+        let group = self.roster.groups().get(id).cloned();
+        // Another program may have joined although its acknowledgement was lost.
+        if let Some(mut group) = group.filter(|it| it.creator == self.roster.me())
+            && who.is_ours()
+            && !is_invited
+            && group.members.remove(who)
+        {
+            let name = self.roster.label(who);
+            cx.emit(Event::Warning(format!(
+                "{name} has not joined {id}, and may be in another group of that name: GROUP ADD \
+                 {id} {name} invites {name} again"
+            )));
+            self.report_removal(id, &group, who, cx);
+            self.roster.set_group(id, group, cx);
+        }
+    }
+}
