@@ -172,7 +172,7 @@ impl Bundles {
         let mut numbers = Vec::new();
         for queue_key in waiting {
             let draft = mail.outbox().get(queue_key.1);
-            let Some(draft) = draft.filter(|draft| draft.kind == Kind::Own) else {
+            let Some(draft) = draft.filter(|draft| draft.may_go_indirectly()) else {
                 continue;
             };
             if draft.is_private {

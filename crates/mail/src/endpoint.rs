@@ -219,7 +219,7 @@ impl Endpoint {
         });
         let mut endpoint = Self::new(mail?);
         // The effects include the messages that are restored for subscriptions.
-        endpoint.subscriptions = Subscriptions::restore(startup.saved);
+        endpoint.subscriptions = Subscriptions::restore(startup.saved, cx.now());
         endpoint
             .stack()
             .subscriptions()

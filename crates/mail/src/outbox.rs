@@ -436,6 +436,12 @@ impl Draft {
         (self.headers.priority, self.body.len() >= LARGE)
     }
 
+    /// Returns whether it may travel through a friend or in a bundle. A job may not: its lease can
+    /// end, and the job be done by another worker, before such a copy arrives.
+    pub(crate) fn may_go_indirectly(&self) -> bool {
+        self.kind == Kind::Own && !self.headers.is_job()
+    }
+
     /// Returns where its body is on disk.
     fn location(&self, number: u64) -> BodyLocation {
         match self.headers.shared_body {

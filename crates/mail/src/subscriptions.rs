@@ -137,9 +137,9 @@ pub(crate) struct Subscriptions {
 
 impl Subscriptions {
     /// Restores all but the jobs, which [`Layer::restore_jobs`] adds.
-    pub(crate) fn restore(saved: &Saved) -> Self {
+    pub(crate) fn restore(saved: &Saved, now: Time) -> Self {
         Self {
-            own: own::OwnSubscriptions::restore(saved),
+            own: own::OwnSubscriptions::restore(saved, now),
             exchanges: exchange::Exchanges::restore(saved),
             slots: slots::Slots::restore(saved),
             ..Self::default()

@@ -93,17 +93,23 @@ pub(crate) struct NetPeer {
 
 impl NetPeer {
     pub(crate) fn new(net: Net, executor: Executor) -> Self {
-        // An exception from a logging handler is dropped, because no caller could receive it.
-        net.on_log(|level, text| crate::call::call_back(|py| drop(log(py, level, text))));
+        net.on_log(log);
         Self { net, executor }
     }
 }
 
-fn log(py: Python<'_>, level: &str, text: &str) -> PyResult<()> {
-    let logger = py
-        .import("logging")?
-        .call_method1("getLogger", ("peerglass.net",))?;
-    logger.call_method1(level, ("%s", text)).map(drop)
+/// Writes to the logger `peerglass.net`. No caller could receive the exception of a handler, so it
+/// is reported as unraisable.
+fn log(level: &str, text: &str) {
+    crate::call::call_back(|py| {
+        let logged = py
+            .import("logging")
+            .and_then(|logging| logging.call_method1("getLogger", ("peerglass.net",)))
+            .and_then(|logger| logger.call_method1(level, ("%s", text)));
+        if let Err(error) = logged {
+            error.write_unraisable(py, None);
+        }
+    });
 }
 
 #[pymethods]

@@ -18,7 +18,9 @@
 //! receiver's key may have expired, or the acknowledgement may be lost. `forwarding` has the
 //! friend's side.
 
+use core::iter;
 use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -28,6 +30,7 @@ use super::Mail;
 use super::contacts::ContactState;
 use crate::envelope::{Id, Item, Kind, Refusal};
 use crate::flight::LARGE;
+use crate::headers::{Lane, Priority};
 use crate::interface::State;
 use crate::keys::PublicKey;
 use crate::outbox::{Attributes, Draft, QueueKey};
@@ -61,6 +64,38 @@ impl Backoff {
     }
 }
 
+/// How far each queue has been searched for messages that a friend should hold. Without that, every
+/// new message and every answer of a friend would scan the whole backlog.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Cursors {
+    /// The first number that is not examined yet, by friend, receiver and lane.
+    next: BTreeMap<(PublicKey, PublicKey, Lane), u64>,
+}
+
+impl Cursors {
+    /// Returns the most urgent of the `open` messages for `peer` that is not examined yet.
+    fn advance(
+        &mut self,
+        friend: PublicKey,
+        peer: PublicKey,
+        open: &BTreeSet<QueueKey>,
+    ) -> Option<QueueKey> {
+        let mut lanes = (Priority::ALL.into_iter()).flat_map(|it| [(it, false), (it, true)]);
+        let &(lane, number) = lanes.find_map(|lane| {
+            let next = self.next.get(&(friend, peer, lane)).map_or(0, |it| *it);
+            open.range((lane, next)..=(lane, u64::MAX)).next()
+        })?;
+        self.next.insert((friend, peer, lane), number + 1);
+        Some((lane, number))
+    }
+
+    /// Starts all searches again. Needed whenever an open message loses its request, or its receiver
+    /// changes.
+    pub(super) fn rewind(&mut self) {
+        self.next.clear();
+    }
+}
+
 /// Returns the id of the message that asks `friend` to hold, for `to`, the acknowledgement of the
 /// forwarded message `id`. The function is its own inverse, by which the friend recovers `id`.
 pub(super) fn hold_id(friend: PublicKey, to: PublicKey, id: Id) -> Id {
@@ -80,15 +115,21 @@ impl Mail {
     /// asked for yet.
     pub(super) fn request_holds(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(peer, cx) {
-            let is_new = |draft: &Draft| self.outbox.hold_request(friend, draft).is_none();
-            let new = self.holdable(peer).filter(|(_, draft)| is_new(draft));
-            let new = new
-                .map(|(queue_key, _)| queue_key)
-                .take(self.free_hold_slots(friend));
-            for queue_key in new.collect::<Vec<_>>() {
+            for queue_key in self.take_unrequested(friend, peer) {
                 self.request_hold(friend, peer, queue_key, cx);
             }
         }
+    }
+
+    /// Returns the next messages for `peer` that `friend` has not been asked to hold, as far as it
+    /// has free slots. The caller has to request them.
+    fn take_unrequested(&mut self, friend: PublicKey, peer: PublicKey) -> Vec<QueueKey> {
+        let slots = self.free_hold_slots(friend);
+        let open = self.contacts.get(peer).map(|it| &it.open);
+        let unexamined = iter::from_fn(|| self.hold_cursors.advance(friend, peer, open?));
+        let is_new = |it: &Draft| is_holdable(it) && self.outbox.hold_request(friend, it).is_none();
+        let new = unexamined.filter(|queue_key| self.outbox.get(queue_key.1).is_some_and(is_new));
+        new.take(slots).collect()
     }
 
     /// Counts an announcement, and repeats the requests for `peer` if the backoff is over.
@@ -132,6 +173,7 @@ impl Mail {
 
     /// Forgets all requests to hold messages for `peer`, so that each is made again.
     pub(super) fn reset_holds(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
+        self.hold_cursors.rewind();
         let ids: Vec<Id> = self.holdable(peer).map(|(_, draft)| draft.id).collect();
         for id in ids {
             self.cancel_holds(peer, id, cx);
@@ -169,10 +211,9 @@ impl Mail {
         open.filter_map(|queue_key| Some((*queue_key, self.outbox.get(queue_key.1)?)))
     }
 
-    /// Returns the open messages that a friend may hold: this peer's own, unless they are private.
+    /// Returns the open messages that a friend may hold.
     fn holdable(&self, peer: PublicKey) -> impl Iterator<Item = (QueueKey, &Draft)> {
-        let waiting = self.waiting_for(peer);
-        waiting.filter(|(_, draft)| draft.kind == Kind::Own && !draft.is_private)
+        self.waiting_for(peer).filter(|it| is_holdable(it.1))
     }
 
     /// Returns how many more requests may be pending at a friend. Each is a copy in the outbox.
@@ -294,6 +335,10 @@ impl Mail {
             self.forget_draft(number, cx);
         }
     }
+}
+
+fn is_holdable(draft: &Draft) -> bool {
+    draft.may_go_indirectly() && !draft.is_private
 }
 
 /// Returns the leading messages that fit into one repetition.

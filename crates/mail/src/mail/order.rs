@@ -47,6 +47,7 @@ impl Mail {
         &self,
         draft: &Draft,
         queue_key: QueueKey,
+        same_way: fn(&Draft) -> bool,
         date: Time,
         cx: &Cx<'_, Self>,
     ) -> (Option<Id>, Option<Order>) {
@@ -63,6 +64,7 @@ impl Mail {
             .open_before(draft.to, queue_key)
             .rev()
             .map(|entry| entry.1)
+            .filter(|it| same_way(it))
             .peekable();
         let after = earlier.peek().map(|before| before.id);
         let mut ends = earlier.filter(is_sent).map(|it| it.until);
@@ -121,7 +123,7 @@ impl Mail {
             return contact.is_some_and(|it| it.paths.has_private(cx.now(), cx.config()));
         }
         let excluded = self
-            .message_header(queue_key, cx)
+            .message_header(queue_key, |_| true, cx)
             .map_or(0, |item| self.excluded_paths(peer, &item));
         let constraints = Constraints {
             excluded,

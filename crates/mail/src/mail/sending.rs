@@ -39,7 +39,7 @@ use crate::frame::{Frame, Message};
 use crate::headers::Priority;
 use crate::interface::{Event, State};
 use crate::keys::PublicKey;
-use crate::outbox::{Outbox, QueueKey};
+use crate::outbox::{Draft, Outbox, QueueKey};
 use crate::paths::{Change, Constraints, Path};
 
 impl Mail {
@@ -173,7 +173,7 @@ impl Mail {
         let first = heads.find(has_credit);
         let queue_key = first.or_else(|| self.next_for_spare_slot(peer))?;
         self.contacts.get_mut(peer)?.due.remove(&queue_key);
-        let item = self.message_header(queue_key, cx)?;
+        let item = self.message_header(queue_key, |_| true, cx)?;
         let draft = self.outbox.get(queue_key.1)?;
         let constraints = Constraints {
             bytes: draft.body.len(),
@@ -183,9 +183,9 @@ impl Mail {
         Some((draft.id, Content::Draft(queue_key.1), item, constraints))
     }
 
-    /// Returns a waiting message as it goes into an envelope.
+    /// Returns a waiting message as it goes to a friend or into a bundle.
     pub(crate) fn message_item(&mut self, queue_key: QueueKey, cx: &Cx<'_, Self>) -> Option<Item> {
-        let mut item = self.message_header(queue_key, cx)?;
+        let mut item = self.message_header(queue_key, Draft::may_go_indirectly, cx)?;
         self.load_body(queue_key.1, &mut item);
         Some(item)
     }
@@ -196,16 +196,17 @@ impl Mail {
         }
     }
 
-    /// Like `message_item`, but omits the body, which may be on disk and is not needed to choose a
-    /// path.
+    /// Returns a waiting message without its body, which may be on disk and is not needed to choose
+    /// a path. Its receiver will wait only for the earlier messages that take the `same_way`.
     pub(super) fn message_header(
         &mut self,
         queue_key: QueueKey,
+        same_way: fn(&Draft) -> bool,
         cx: &Cx<'_, Self>,
     ) -> Option<Item> {
         let date = self.date(cx);
         let draft = self.outbox.get(queue_key.1)?;
-        let (after, order) = self.order_of(draft, queue_key, date, cx);
+        let (after, order) = self.order_of(draft, queue_key, same_way, date, cx);
         let relayed_for = draft.relayed_for.filter(|_| draft.kind == Kind::Hold);
         Some(Item::Message {
             id: draft.id,

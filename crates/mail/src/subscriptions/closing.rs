@@ -27,12 +27,11 @@ impl<P: Host> Layer<'_, P> {
             && self.mail.admission.is_empty()
             && state.publishing.is_empty()
             && state.waiting.len() == 0
-            && state.outgoing.unsent().next().is_none()
-            && (state.jobs.len() == 0 || state.jobs.len() == self.jobs_for_expired_workers());
+            && state.outgoing.unsent().next().is_none();
         // Wait for the subscribers' confirmations, so that the totals include the latest losses in
         // transit.
         if is_drained
-            && let Some(for_expired) = self.mail.only_expired_copies()
+            && let Some(for_expired) = self.backlog_for_expired()
             && self.unconfirmed(cx).is_empty()
             && !self.mail.has_queued_publications()
         {
@@ -41,7 +40,7 @@ impl<P: Host> Layer<'_, P> {
             let mut totals = state.drops.totals();
             // These are reported but not recorded as dropped: their silent or expired subscribers
             // may yet confirm them.
-            let unacked = (state.outgoing.unacked() + for_expired + state.jobs.len()) as u64;
+            let unacked = (state.outgoing.unacked() + for_expired) as u64;
             if unacked > 0 {
                 *totals.entry(DropReason::Unconfirmed.name()).or_default() += unacked;
             }
@@ -49,6 +48,14 @@ impl<P: Host> Layer<'_, P> {
                 reply(tag, Reply::Drained(totals.clone()), cx);
             }
         }
+    }
+
+    /// Returns the number of stored messages and jobs that wait, if all are for expired members.
+    fn backlog_for_expired(&self) -> Option<usize> {
+        let jobs = self.state.jobs.len();
+        let copies = self.mail.only_expired_copies()?;
+        (jobs == 0 || self.mail.is_in_group() && jobs == self.jobs_for_expired_workers())
+            .then_some(copies + jobs)
     }
 
     /// Returns the number of jobs in the queue groups whose workers have all expired.
@@ -136,15 +143,20 @@ impl<P: Host> Layer<'_, P> {
         for (_, draft) in self.mail.outbox().waiting() {
             if draft.kind == Kind::Own && !draft.headers.is_job() {
                 messages += 1;
-                is_stranded |= draft.headers.subscription.is_some()
-                    && !matches!(draft.state, State::Held { .. });
+                let is_held =
+                    matches!(draft.state, State::Held { by } if self.mail.contacts.has(by));
+                is_stranded |= draft.headers.subscription.is_some() && !is_held;
             }
         }
         if messages + jobs > 0 {
             let log = if is_stranded { P::warning } else { P::notice };
+            let remedy = match self.backlog_for_expired() {
+                Some(_) => "they are for expired members, for which `drain` does not wait",
+                None => "call `drain` first to see them through",
+            };
             cx.emit(log(format!(
                 "closing with a backlog: messages={messages} jobs={jobs}: they wait on disk for \
-                 the next start; call `drain` first to see them through"
+                 the next start; {remedy}"
             )));
         }
     }

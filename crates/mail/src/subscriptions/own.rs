@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use peerglass_core::wire::{FieldReader, WireError, put_bytes_field};
-use peerglass_core::{Cx, Protocol, Saved};
+use peerglass_core::{Cx, Protocol, Saved, Time};
 
 use super::report::MAX_PREFETCH;
 use super::wire::{self, Interest, MAX_LIST, OVERHEAD};
@@ -20,7 +20,8 @@ const HAS_SUBSCRIBED: &str = "has-subscribed";
 #[derive(Clone, Debug, Default)]
 pub(super) struct OwnSubscriptions {
     entries: BTreeMap<u64, Entry>,
-    /// The counter in the version of this peer's list. It starts at zero in each run.
+    /// The counter in the version of this peer's list. A restart sets it to the time in
+    /// milliseconds, because a restored backup can repeat the edition of a run that it has lost.
     pub(super) changes: u64,
     /// Whether this peer has ever subscribed, in this run or an earlier one.
     pub(super) has_subscribed: bool,
@@ -39,11 +40,11 @@ pub(super) struct Entry {
 }
 
 impl OwnSubscriptions {
-    pub(super) fn restore(saved: &Saved) -> Self {
+    pub(super) fn restore(saved: &Saved, now: Time) -> Self {
         let entry = |(id, row)| Some((id, Entry::restore(row).ok()?));
         Self {
             entries: saved.row(ROW).filter_map(entry).collect(),
-            changes: 0,
+            changes: now.since(Time::ZERO).as_millis() as u64,
             has_subscribed: saved.get(HAS_SUBSCRIBED).is_some(),
         }
     }

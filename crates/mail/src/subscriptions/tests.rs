@@ -71,6 +71,21 @@ fn a_durable_subscription_is_forgotten_with_its_visitor() {
 }
 
 #[test]
+fn the_list_of_a_restored_backup_outranks_that_of_the_lost_run() {
+    let mut host = Machine::new(0);
+    // Starts in quick succession put the edition ahead of the clock.
+    (0..5).for_each(|_| host.restart(host.now));
+    let backup = host.disk.clone();
+    let [lost, restored] = ["lost", "restored"].map(|topic| {
+        host.disk = backup.clone();
+        host.restart(host.now + core::time::Duration::from_secs(1));
+        host.request(Request::Subscribe(Subscribe::new(topic)).into());
+        host.call(|it, _| it.stack().subscriptions().list_version())
+    });
+    assert!(lost < restored, "{lost:?} {restored:?}");
+}
+
+#[test]
 fn max_keys_bounds_the_keys_of_publications() {
     let mut host = publisher(dialling::Request::MaxKeys(2));
     for (key, is_new) in [

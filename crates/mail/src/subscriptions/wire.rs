@@ -20,8 +20,8 @@ pub(super) const fn of_peer(peer: PublicKey) -> core::ops::RangeInclusive<Member
     (peer, 0)..=(peer, u64::MAX)
 }
 
-/// Orders the lists of one peer: the edition of its card, which grows with each start and after a
-/// restored backup, and the number of changes since its start.
+/// Orders the lists of one peer: the edition of its card, which grows with each start, and a counter
+/// of changes.
 pub(super) type Version = (u64, u64);
 
 /// A subscription, as publishers see it.

@@ -1,6 +1,7 @@
 //! Members that restart, sleep or leave for good.
 
 mod expiry;
+mod friends;
 
 use std::collections::BTreeSet;
 
@@ -49,6 +50,11 @@ fn durable() -> Subscribe {
     Subscribe::new("order").durable("all")
 }
 
+fn worker() -> Subscribe {
+    let member = Subscribe::new("cake").queue("bakers");
+    member.durable("cakes").prefetch(1)
+}
+
 fn subscribe(world: &mut World, net: &Net, options: Subscribe) -> Subscriber {
     world.run(net.subscribe(options)).unwrap().unwrap()
 }
@@ -69,6 +75,12 @@ fn publish(world: &mut World, net: &Net, count: usize) -> Vec<String> {
 /// Publishes once, and returns the number of copies.
 fn copies(world: &mut World, net: &Net) -> usize {
     world.run(net.publish("order", "one")).unwrap().unwrap()
+}
+
+fn warnings_at_close(world: &mut World, net: Net) -> String {
+    collect_warnings(&net);
+    world.run(net.close()).unwrap();
+    WARNINGS.take().concat()
 }
 
 fn read_later(world: &mut World, subscriber: &Subscriber) -> Vec<String> {
@@ -106,32 +118,6 @@ fn a_member_that_has_expired_makes_no_publication_fail() {
     let room = star.join_with("bob", durable());
     let orders = publish(&mut star.world, &star.hub, 30);
     assert_eq!(read_later(&mut star.world, &room), orders);
-}
-
-#[test]
-fn a_hub_that_is_a_friend_holds_messages_and_publications_for_a_member_that_has_left() {
-    let mut star = Star::new();
-    let [alice, bob] = ["alice", "bob"].map(|name| star.join(name));
-    for net in [&alice, &bob] {
-        net.add_friend(star.hub.card());
-        star.hub.add_friend(net.card());
-    }
-    let world = &mut star.world;
-    let to = bob.key();
-    let _archive = subscribe(world, &bob, durable());
-    world.run(bob.close()).unwrap();
-    world.run_for(SECOND * 2);
-    let sent = world.run(alice.send(to, "call me")).unwrap().unwrap();
-    let orders = publish(world, &alice, 3);
-    world.run_for(SECOND * 20);
-    assert!(matches!(sent.state(), State::Held { .. }));
-    world.run(alice.close()).unwrap();
-
-    let bob = star.join("bob");
-    let archive = subscribe(&mut star.world, &bob, durable());
-    assert_eq!(read_later(&mut star.world, &archive), orders);
-    let item = star.world.run_within(SECOND, bob.next()).flatten();
-    assert!(matches!(item, Some(Item::Message(it)) if it.text() == Some("call me")));
 }
 
 #[test]

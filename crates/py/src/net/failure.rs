@@ -18,16 +18,7 @@ pub(super) fn check(net: &Net, executor: &Executor) -> PyResult<()> {
 /// Logs the peer's failure when it happens, because the program may not be awaiting the peer.
 pub(super) async fn log(net: Net) {
     net.closed().await;
-    let Some(why) = net.failure() else {
-        return;
-    };
-    call_back(|py| {
-        let logged = py
-            .import("logging")
-            .and_then(|logging| logging.call_method1("getLogger", ("peerglass.net",)))
-            .and_then(|logger| logger.call_method1("error", ("%s", why.to_string())));
-        if let Err(error) = logged {
-            error.write_unraisable(py, None);
-        }
-    });
+    if let Some(why) = net.failure() {
+        super::log("error", &why.to_string());
+    }
 }

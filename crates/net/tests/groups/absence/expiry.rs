@@ -90,14 +90,21 @@ fn the_copies_for_an_expired_member_make_room_for_one_that_is_away() {
 }
 
 #[test]
+fn close_advises_drain_only_if_that_would_wait() {
+    for has_expired in [false, true] {
+        let (mut star, shop) = after_a_visit(100);
+        star.world.run_for(LIFE / 2);
+        publish(&mut star.world, &shop, 1);
+        star.world.run_for(LIFE * 3 / 4 * u32::from(has_expired));
+        let warnings = warnings_at_close(&mut star.world, shop);
+        assert!(warnings.contains("messages=1"), "{warnings}");
+        assert_eq!(warnings.contains("call `drain`"), !has_expired);
+    }
+}
+
+#[test]
 fn a_job_holds_up_drain_only_until_its_workers_have_expired() {
     let (mut star, shop) = after_a_visit(100);
-    let worker = || {
-        Subscribe::new("cake")
-            .queue("bakers")
-            .durable("cakes")
-            .prefetch(1)
-    };
     let _oven = star.join_with("baker", worker());
     star.world.crash("baker");
     star.world.run_for(LIFE / 2);
