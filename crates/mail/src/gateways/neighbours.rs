@@ -148,7 +148,9 @@ impl<P: Host> Layer<'_, P> {
         );
         let edition = self.mail.identity.card(false).number;
         if list != state.list || edition != state.version.0 {
-            (state.list, state.version) = (list, (edition, state.version.1 + 1));
+            // A restored backup can repeat an edition, so the counter is at least the time.
+            let counter = (state.version.1 + 1).max(now.since(Time::ZERO).as_millis() as u64);
+            (state.list, state.version) = (list, (edition, counter));
         }
         self.choose_gateways(&one_hop, cx);
         // A neighbour that has fallen silent causes no event.
