@@ -93,22 +93,22 @@ pub(crate) struct NetPeer {
 
 impl NetPeer {
     pub(crate) fn new(net: Net, executor: Executor) -> Self {
-        net.on_log(log);
+        net.on_log(log_in_background);
         Self { net, executor }
     }
 }
 
-/// Writes to the logger `peerglass.net`. No caller could receive the exception of a handler, so it
-/// is reported as unraisable.
-fn log(level: &str, text: &str) {
+fn log(py: Python<'_>, level: &str, text: &str) -> PyResult<()> {
+    let logger = py
+        .import("logging")?
+        .call_method1("getLogger", ("peerglass.net",))?;
+    logger.call_method1(level, ("%s", text)).map(drop)
+}
+
+/// Logs outside any call, where a handler's exception can only be reported as unraisable.
+fn log_in_background(level: &str, text: &str) {
     crate::call::call_back(|py| {
-        let logged = py
-            .import("logging")
-            .and_then(|logging| logging.call_method1("getLogger", ("peerglass.net",)))
-            .and_then(|logger| logger.call_method1(level, ("%s", text)));
-        if let Err(error) = logged {
-            error.write_unraisable(py, None);
-        }
+        log(py, level, text).unwrap_or_else(|error| error.write_unraisable(py, None));
     });
 }
 

@@ -3,7 +3,7 @@
 use peerglass_net::Net;
 use pyo3::prelude::*;
 
-use crate::call::{Executor, call_back};
+use crate::call::Executor;
 use crate::error::PeerglassError;
 
 /// Raises the peer's failure, if it has one. A crash in a world is the test's own action, and ends
@@ -19,6 +19,6 @@ pub(super) fn check(net: &Net, executor: &Executor) -> PyResult<()> {
 pub(super) async fn log(net: Net) {
     net.closed().await;
     if let Some(why) = net.failure() {
-        super::log("error", &why.to_string());
+        super::log_in_background("error", &why.to_string());
     }
 }
