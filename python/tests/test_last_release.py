@@ -143,9 +143,11 @@ def package(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 class Peer:
     """A process of `versions_peer.py`. Without a `package`, it has today's."""
 
-    def __init__(self, stack: ExitStack, file: Path, transport: str, package: Path | None) -> None:
+    def __init__(
+        self, stack: ExitStack, file: Path, transport: str, package: Path | None, *group: Path
+    ) -> None:
         script = Path(__file__).with_name("versions_peer.py")
-        command = [sys.executable, script, file, transport, ADDRESSES[transport]]
+        command = [sys.executable, script, file, transport, ADDRESSES[transport], *group]
         variables = os.environ | ({"PYTHONPATH": str(package)} if package else {})
         pipe = subprocess.PIPE
         self.process = subprocess.Popen(command, env=variables, stdin=pipe, stdout=pipe, text=True)
@@ -229,3 +231,32 @@ if LONG:
             assert sorted(subscriber.call("read", "job", len(jobs))) == sorted(jobs)
             assert subscriber.call("read", "stored", len(stored)) == stored
             assert_every_kind_arrives(publisher, subscriber)
+
+    @pytest.mark.parametrize(
+        "upgraded", ["hub", "publisher", "subscriber", "hub publisher", "publisher subscriber"]
+    )
+    def test_members_of_both_versions_form_a_group_and_stay_in_it_when_all_upgrade(
+        upgraded: str, package: Path, stack: ExitStack, tmp_path: Path
+    ) -> None:
+        key = tmp_path / "family.key"
+        subprocess.run([sys.executable, "-m", "peerglass", "invite", key], check=True)
+
+        def start(upgraded: str) -> list[Peer]:
+            hub, publisher, subscriber = (
+                Peer(stack, tmp_path / it, "websocket", None if it in upgraded else package, key)
+                for it in ("hub", "publisher", "subscriber")
+            )
+            subscriber.call("connect", hub.card)
+            subscriber.call("subscribe")
+            publisher.call("connect", hub.card)
+            return [hub, publisher, subscriber]
+
+        hub, publisher, subscriber = start(upgraded)
+        assert_every_kind_arrives(publisher, subscriber)
+        subscriber.kill()
+        stored = publisher.call("publish", "stored", [20_000] * 10)
+        hub.kill()
+        publisher.kill()
+        hub, publisher, subscriber = start("hub publisher subscriber")
+        assert subscriber.call("read", "stored", len(stored)) == stored
+        assert_every_kind_arrives(publisher, subscriber)

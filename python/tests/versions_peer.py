@@ -73,8 +73,8 @@ class Calls:
             await asyncio.sleep(0.05)
 
 
-async def main(file: str, transport: str, address: str) -> None:
-    async with net.open(file, transports=[transport], listen=address) as peer:
+async def main(file: str, transport: str, address: str, group: str | None = None) -> None:
+    async with net.open(file, transports=[transport], listen=address, group=group) as peer:
         calls = Calls(peer)
         print(json.dumps([net.__file__, peer.card]), flush=True)
         while line := await asyncio.to_thread(sys.stdin.readline):

@@ -28,7 +28,7 @@ use crate::history::{CLOCK, Entry, What};
 use crate::interface::Event;
 use crate::message::{Kind, Message};
 use crate::people::{Sender, Who};
-use crate::roster::{Group, WROTE, digest, join};
+use crate::roster::{FOUNDED, Group, WROTE, digest, join};
 use crate::user::split;
 
 /// The maximum number of a former member's messages that the removal lists.
@@ -47,10 +47,11 @@ impl Chat {
         self.roster.groups().keys().map(String::as_str)
     }
 
-    /// Returns the creator of the group `id`, which tells it from other groups of that name.
+    /// Returns what tells the group `id` from others of that name: its creator, and when it was made.
     #[must_use]
-    pub(crate) fn group_creator(&self, id: &str) -> Option<&Who> {
-        Some(&self.roster.groups().get(id)?.creator)
+    pub(crate) fn group_origin(&self, id: &str) -> Option<(&Who, u64)> {
+        let group = self.roster.groups().get(id)?;
+        Some((&group.creator, group.founded))
     }
 
     /// Returns whether `who` is present, and reachable only through the creator of a group.
@@ -85,6 +86,7 @@ impl Chat {
             let limit = cx.config().groups;
             return Self::refuse(format!("you are in {limit} groups already: leave one"), cx);
         }
+        let founded = known.map_or_else(|| self.next_clock(id, cx), |group| group.founded);
         let mut members = before.clone();
         for name in names {
             match self.roster.resolve_receiver(name, cx) {
@@ -101,7 +103,10 @@ impl Chat {
         }
         let added: Vec<Who> = members.difference(&before).cloned().collect();
         if added.is_empty() {
-            return Self::refuse("name somebody who is not in it yet", cx);
+            return Self::refuse(
+                "name somebody who is not in it yet; to repeat an invitation, GROUP REMOVE first",
+                cx,
+            );
         }
         if !self.require_room(cx) {
             return;
@@ -113,7 +118,8 @@ impl Chat {
         let added_set = added.iter().cloned().collect();
         let update = self.with_members(Message::new(Kind::GroupUpdate), id, "ADD", &added_set);
         let creator = self.roster.me();
-        self.roster.set_group(id, Group::new(creator, members), cx);
+        self.roster
+            .set_group(id, Group::new(creator, founded, members), cx);
         self.enqueue(
             self.with_trailer(create, cx),
             What::Deed,
@@ -161,20 +167,14 @@ impl Chat {
         if !self.require_room(cx) {
             return;
         }
-        let update = self.removal(id, &group, &gone);
+        let update = self.with_trailer(self.removal(id, &group, &gone), cx);
         if name.is_none() {
             self.roster.remove_group(id, cx);
         } else {
             group.members.remove(&gone);
             self.roster.set_group(id, group, cx);
         }
-        self.enqueue(
-            self.with_trailer(update, cx),
-            What::Deed,
-            &summary,
-            &all,
-            cx,
-        );
+        self.enqueue(update, What::Deed, &summary, &all, cx);
     }
 
     /// Sends a message to a group.
@@ -224,10 +224,15 @@ impl Chat {
             if !group.members.remove(old) {
                 continue;
             }
-            self.report_removal(&id, &group, old, cx);
-            self.roster.set_group(&id, group, cx);
-            self.cancel_group_messages(&id, old, cx);
+            self.drop_member(&id, group, old, cx);
         }
+    }
+
+    /// Saves `group`, from which `gone` was taken without being told, and ends all traffic to it.
+    fn drop_member(&mut self, id: &str, group: Group, gone: &Who, cx: &mut Cx<'_, Self>) {
+        self.report_removal(id, &group, gone, cx);
+        self.roster.set_group(id, group, cx);
+        self.cancel_group_messages(id, gone, cx);
     }
 
     /// Notifies the remaining members that `gone` was removed, if this peer created the group.
@@ -236,7 +241,8 @@ impl Chat {
         if group.creator == self.roster.me() && !others.is_empty() {
             let update = self.removal(id, group, gone);
             let summary = format!("take out {}", self.roster.label(gone));
-            self.submit(
+            // A full outbox must not leave the others with a list that the creator no longer has.
+            self.enqueue(
                 self.with_trailer(update, cx),
                 What::Deed,
                 &summary,
@@ -260,14 +266,20 @@ impl Chat {
 
     /// Appends the lines that end every group message.
     fn with_trailer(&self, message: Message, cx: &mut Cx<'_, Self>) -> Message {
-        let now_ms = cx.now().since(Time::ZERO).as_millis() as u64;
         let id = message.get("GROUP_ID").unwrap_or_default();
-        let clock = self.history.next_clock(id, now_ms);
+        let clock = self.next_clock(id, cx);
+        let founded = self.roster.groups().get(id).map_or(0, |it| it.founded);
         message
+            .with(FOUNDED, founded)
             .with("TIMESTAMP", cx.now().as_secs())
             .with("TOKEN", "")
             .with("MESSAGE_ID", Self::random_id(cx))
             .with(CLOCK, clock)
+    }
+
+    fn next_clock(&self, id: &str, cx: &Cx<'_, Self>) -> u64 {
+        let now_ms = cx.now().since(Time::ZERO).as_millis() as u64;
+        self.history.next_clock(id, now_ms)
     }
 
     /// Adds the group id and a list of peers, as user ids and as keys, to a group message.
@@ -306,9 +318,12 @@ impl Chat {
     ) -> Result<(), &'static str> {
         let id = message.get("GROUP_ID").filter(|id| id.len() <= 128);
         let id = id.ok_or("it names no group")?.to_owned();
+        let known = self.roster.groups().get(&id);
         let result = match message.kind {
             Kind::GroupCreate => self.on_group_create(sender, message, &id, cx),
-            _ if self.is_for_namesake(sender, message, &id) => {
+            _ if known
+                .is_some_and(|it| it.is_namesake_in(message, creator_in(message).as_ref())) =>
+            {
                 Err("it is for another group of this name")
             }
             Kind::GroupUpdate => self.on_group_update(sender, message, &id, cx),
@@ -326,22 +341,6 @@ impl Chat {
         result
     }
 
-    /// Returns whether a message is for another group than the one that this peer knows as `id`.
-    fn is_for_namesake(&self, sender: &Sender, message: &Message, id: &str) -> bool {
-        let Some(group) = self.roster.groups().get(id) else {
-            return false;
-        };
-        let creator = match message.kind {
-            Kind::GroupCreate => Some(sender.who.clone()),
-            _ => creator_in(message),
-        };
-        // A creator's departure is its last message to a group, so it has made a new one since.
-        let is_from_former_creator = sender.who == group.creator
-            && !group.has(&sender.who)
-            && !self.inbox.is_duplicate(sender, message);
-        is_from_former_creator || creator.is_some_and(|it| it != group.creator)
-    }
-
     fn on_group_create(
         &mut self,
         sender: &Sender,
@@ -350,14 +349,21 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         let (mut members, has_me) = self.parse_members(message, "MEMBERS");
-        let before = self.roster.groups().get(id).map(|it| it.members.clone());
+        let known = self.roster.groups().get(id);
+        let before = known.map(|it| it.members.clone());
+        // A creator may replace its earlier group if this peer has no one else in it.
+        let is_in_the_way = |it: &Group| {
+            it.is_namesake_in(message, Some(&sender.who))
+                && (it.creator != sender.who || it.members.iter().any(|who| *who != sender.who))
+        };
         if !has_me {
             // Recorded drop reason: this peer is not a member.
             return Err("it is about a group of others");
-        } else if self.is_for_namesake(sender, message, id) {
+        } else if known.is_some_and(is_in_the_way) {
             // The inbox does not remember it, or a repetition would be acknowledged.
-            let message_id = message.get("MESSAGE_ID").unwrap_or_default();
-            let is_same = |it: &Entry| it.id == message_id && it.from.as_ref() == Some(&sender.who);
+            let line = |key| message.get(key).unwrap_or_default();
+            let this = (Some(&sender.who), line("MESSAGE_ID"), line("TIMESTAMP"));
+            let is_same = |it: &Entry| (it.from.as_ref(), &*it.id, &*it.stamp) == this;
             if !self.history.of_group(id).any(is_same) {
                 let summary =
                     format!("cannot add you to their group {id}: you are in another of that name");
@@ -371,7 +377,8 @@ impl Chat {
         }
         if self.inbox.is_new(sender, message, cx) {
             members.insert(sender.who.clone());
-            let mut group = Group::new(sender.who.clone(), members);
+            let founded = message.lines.number(FOUNDED).unwrap_or_default();
+            let mut group = Group::new(sender.who.clone(), founded, members);
             group.added_at = message.lines.number(CLOCK).unwrap_or_default();
             self.roster.set_group(id, group, cx);
             if let Some(before) = before {

@@ -272,11 +272,11 @@ impl History {
         word: Option<&str>,
         limit: usize,
     ) -> Vec<Entry> {
-        let who = with.map(|with| people.find(with).ok());
+        let users = with.map(|with| people.matching(with));
         let is_with = |entry: &&Entry| {
-            let Some(who) = &who else { return true };
+            let Some(users) = &users else { return true };
             let in_group = entry.group.as_deref() == with;
-            let is_theirs = who.as_ref().is_some_and(|who| {
+            let is_theirs = users.iter().any(|&who| {
                 entry.from.as_ref() == Some(who)
                     || entry.what == What::Dm && entry.to.contains_key(who)
             });

@@ -10,7 +10,7 @@ expose! {
     pub trait ChatExt for Chat {
         fn reveal_plaintext(&mut self, is_on: bool);
         #[must_use]
-        fn group_creator(&self, id: &str) -> Option<&Who>;
+        fn group_origin(&self, id: &str) -> Option<(&Who, u64)>;
         #[must_use]
         fn blocks(&self, key: PublicKey) -> bool;
         fn on_mail_held(&mut self, entry: u64, to: PublicKey, by: PublicKey, cx: &mut Cx<'_, Chat>);

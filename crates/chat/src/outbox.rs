@@ -158,11 +158,12 @@ impl Outbox {
         open.map(|(number, _)| *number)
     }
 
-    /// Like `waiting_for`, for the messages of one kind in the group `id`.
-    pub(crate) fn of_group(&self, id: &str, kind: Kind, who: &Who) -> Vec<u64> {
-        let is_selected = |draft: &Message| draft.kind == kind && draft.get("GROUP_ID") == Some(id);
-        let numbers = self.waiting_for(who);
-        Vec::from_iter(numbers.filter(|number| is_selected(&self.pending[number].draft)))
+    /// Returns the number and the kind of each message of the group `id` that is pending for `who`.
+    pub(crate) fn of_group(&self, id: &str, who: &Who) -> impl Iterator<Item = (u64, Kind)> {
+        self.waiting_for(who).filter_map(move |number| {
+            let (draft, _) = self.outgoing(number)?;
+            (draft.get("GROUP_ID") == Some(id)).then_some((number, draft.kind))
+        })
     }
 
     /// Returns a waiting message and its expiry.
@@ -398,7 +399,13 @@ impl Chat {
         {
             person.acknowledged.push(first.kind);
         }
+        let declined = (self.outbox.outgoing(number))
+            .filter(|(draft, _)| (draft.kind, delivery) == (Kind::GroupCreate, Delivery::Failed))
+            .and_then(|(draft, _)| draft.get("GROUP_ID").map(str::to_owned));
         self.finish_delivery(number, &who, delivery, cx);
+        if let Some(id) = declined {
+            self.on_invitation_declined(&id, &who, cx);
+        }
         self.send_next(&who, cx);
         Ok(())
     }
@@ -514,21 +521,12 @@ impl Chat {
         let Some(outgoing) = self.outbox.pending.get_mut(&number) else {
             return;
         };
-        let is_failed_invitation = outgoing.open.remove(who)
-            && (outgoing.draft.kind, delivery) == (Kind::GroupCreate, Delivery::Failed);
-        let group = outgoing
-            .draft
-            .get("GROUP_ID")
-            .filter(|_| is_failed_invitation);
-        let group = group.map(str::to_owned);
+        outgoing.open.remove(who);
         if outgoing.open.is_empty() {
             self.outbox.pending.remove(&number);
             cx.unsave((Outbox::ROW, number));
         } else {
             cx.save((Outbox::ROW, number), outgoing.save());
-        }
-        if let Some(id) = group {
-            self.on_invitation_failed(&id, who, cx);
         }
     }
 

@@ -358,7 +358,7 @@ impl People {
         }
     }
 
-    /// Returns a name that `find` resolves to this peer, whatever the others call themselves.
+    /// Returns a peer's user name with the start of its key, or else its whole user id.
     fn full_name(&self, who: &Who) -> String {
         let key = match who {
             Who::Key(key) => key,
@@ -382,6 +382,17 @@ impl People {
     /// Resolves a name, a user id, or a name with a fingerprint prefix. An unknown peer that is
     /// present does not shadow a saved contact of the same name that is absent.
     pub(crate) fn find(&self, text: &str) -> Result<Who, LookupError> {
+        match &self.matching(text)[..] {
+            [] => Err(LookupError::Unknown),
+            [who] => Ok((*who).clone()),
+            several => Err(LookupError::Ambiguous(
+                several.iter().map(|who| self.full_name(who)).collect(),
+            )),
+        }
+    }
+
+    /// Returns the peers that `text` may mean.
+    pub(crate) fn matching(&self, text: &str) -> Vec<&Who> {
         let (name, key) = text.split_once('#').unwrap_or((text, ""));
         let is_match = |(who, person): &(&Who, &Person)| {
             let key_fits = match who {
@@ -393,23 +404,10 @@ impl People {
                 && (name.is_empty() && !key.is_empty()
                     || names.iter().any(|known| known.eq_ignore_ascii_case(name)))
         };
-        let found: Vec<_> = self.all.iter().filter(is_match).collect();
-        let preferred: Vec<_> = found
-            .iter()
-            .filter(|(_, person)| person.has_precedence())
-            .copied()
-            .collect();
-        let found = if preferred.is_empty() {
-            found
-        } else {
-            preferred
-        };
-        match &found[..] {
-            [] => Err(LookupError::Unknown),
-            [(who, _)] => Ok((*who).clone()),
-            several => Err(LookupError::Ambiguous(
-                several.iter().map(|(who, _)| self.full_name(who)).collect(),
-            )),
+        let mut found = Vec::from_iter(self.all.iter().filter(is_match));
+        if found.iter().any(|(_, person)| person.has_precedence()) {
+            found.retain(|(_, person)| person.has_precedence());
         }
+        found.into_iter().map(|(who, _)| who).collect()
     }
 }

@@ -273,15 +273,16 @@ impl Item {
         }
     }
 
-    /// Returns the id and the body of a forwarded message.
-    pub(crate) fn forwarded(&self) -> Option<(Id, &[u8])> {
+    /// Returns the id, the remaining lifetime and the body of a forwarded message.
+    pub(crate) fn forwarded(&self) -> Option<(Id, Duration, &[u8])> {
         match self {
             Self::Message {
                 id,
                 kind: Kind::Forward,
+                left,
                 body,
                 ..
-            } => Some((*id, body)),
+            } => Some((*id, *left, body)),
             _ => None,
         }
     }

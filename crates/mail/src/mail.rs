@@ -92,7 +92,7 @@ pub struct Mail {
     membership: Membership,
     calendar: Calendar,
     outbox: Outbox,
-    hold_cursors: holding::Cursors,
+    hold_progress: holding::Progress,
     inbox: Inbox,
     /// The senders that wait for room in the inbox.
     wants: Vec<room::Want>,
@@ -126,7 +126,7 @@ impl Mail {
             calendar: Calendar::default(),
             admission: Admission::default(),
             outbox: Outbox::default(),
-            hold_cursors: holding::Cursors::default(),
+            hold_progress: holding::Progress::default(),
             inbox: Inbox::default(),
             wants: Vec::new(),
             reassembly: Reassembly::default(),

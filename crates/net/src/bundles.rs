@@ -50,7 +50,7 @@ pub enum BundleError {
 
 impl Net {
     /// Returns a bundle with the messages that wait for a contact, and the acknowledgements of the
-    /// messages that were imported from it. Private messages are left out.
+    /// messages that were imported from it. Private messages and jobs are left out.
     ///
     /// # Errors
     ///

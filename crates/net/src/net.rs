@@ -223,7 +223,8 @@ impl Net {
         self.card.borrow().key
     }
 
-    /// Adds a contact, and returns its public key, by which other methods refer to it.
+    /// Adds a contact, and returns its public key, by which other methods refer to it. If it was a
+    /// friend, it no longer is.
     pub fn add(&self, card: Card) -> PublicKey {
         let key = card.key;
         let is_friend = false;

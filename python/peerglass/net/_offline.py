@@ -98,8 +98,8 @@ class _Offline(_Base):
     async def export(self, to: str, path: str | PathLike[str] | None = None) -> Exported:
         """Returns a bundle for a contact, and writes it to `path` if there is one.
 
-        It holds the waiting messages except private ones, and the acknowledgements of the messages
-        that were imported from that contact.
+        It holds the waiting messages except private ones and jobs, and the acknowledgements of the
+        messages that were imported from that contact.
         """
         return Exported(*await _result(self._offline.export, to, path))
 

@@ -109,7 +109,8 @@ class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
     def add(self, card: str, *, friend: bool = False) -> str:
         """Adds a contact, and returns its key, by which the other methods identify it.
 
-        Friends act as store-and-forward relays for each other's offline friends.
+        Friends act as store-and-forward relays for each other's offline friends. Adding a friend
+        again without `friend=True` ends the friendship.
         """
         return self._peer.add(card, friend)
 

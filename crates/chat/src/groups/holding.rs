@@ -65,7 +65,7 @@ impl Chat {
         };
         let is_admitted = |author: &Who, message: &Message| {
             message.get("GROUP_ID") == Some(id)
-                && super::creator_in(message).is_none_or(|it| it == group.creator)
+                && !group.is_namesake_in(message, super::creator_in(message).as_ref())
                 && group.admits(author, message)
                 && !self.roster.is_blocked(author)
         };

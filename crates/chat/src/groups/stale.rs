@@ -4,7 +4,7 @@
 //! |---|---|
 //! | a recipient is no longer a member | its undelivered messages fail |
 //! | a member was added before a message | the author is told; the audience of a text never grows |
-//! | an invitation has failed | the creator takes that user off the list |
+//! | a user has declined its invitation | the creator takes that user off the list |
 
 use std::collections::BTreeSet;
 
@@ -38,9 +38,9 @@ impl Chat {
         }
     }
 
-    /// Fails the messages of the group `id` that wait for `who`.
+    /// Fails the messages and changes of the group `id` that wait for `who`.
     pub(super) fn cancel_group_messages(&mut self, id: &str, who: &Who, cx: &mut Cx<'_, Self>) {
-        for number in self.outbox.of_group(id, Kind::GroupMessage, who) {
+        for number in Vec::from_iter(self.outbox.of_group(id, who).map(|it| it.0)) {
             self.finish_delivery(number, who, Delivery::Failed, cx);
         }
         self.send_next(who, cx);
@@ -67,13 +67,11 @@ impl Chat {
         )));
     }
 
-    /// Takes `who` out of the group `id` after the invitation has failed, unless another is pending.
-    pub(crate) fn on_invitation_failed(&mut self, id: &str, who: &Who, cx: &mut Cx<'_, Self>) {
-        let is_invited = !self.outbox.of_group(id, Kind::GroupCreate, who).is_empty();
+    /// Takes `who` out of the group `id` after it has declined, unless it is invited once more.
+    pub(crate) fn on_invitation_declined(&mut self, id: &str, who: &Who, cx: &mut Cx<'_, Self>) {
+        let is_invited = (self.outbox.of_group(id, who)).any(|it| it.1 == Kind::GroupCreate);
         let group = self.roster.groups().get(id).cloned();
-        // Another program may have joined although its acknowledgement was lost.
         if let Some(mut group) = group.filter(|it| it.creator == self.roster.me())
-            && who.is_ours()
             && !is_invited
             && group.members.remove(who)
         {
@@ -82,8 +80,7 @@ impl Chat {
                 "{name} has not joined {id}, and may be in another group of that name: GROUP ADD \
                  {id} {name} invites {name} again"
             )));
-            self.report_removal(id, &group, who, cx);
-            self.roster.set_group(id, group, cx);
+            self.drop_member(id, group, who, cx);
         }
     }
 }

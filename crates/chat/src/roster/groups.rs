@@ -15,6 +15,9 @@ use crate::people::Who;
 pub(crate) struct Group {
     /// The peer that created the group.
     pub(crate) creator: Who,
+    /// The logical timestamp of its creation, which tells it from a later group of the same creator
+    /// and name. Zero if the creator has stated none.
+    pub(crate) founded: u64,
     /// All members except this peer.
     pub(crate) members: BTreeSet<Who>,
     /// The logical timestamp at which the creator last added members, if that is another peer.
@@ -30,6 +33,8 @@ pub(crate) type Groups = BTreeMap<String, Group>;
 const ROW: &str = "group";
 /// The line in which a creator lists the recent messages of a member who leaves or is removed.
 pub(crate) const WROTE: &str = "WROTE";
+/// The line with [`Group::founded`], on the wire and on disk.
+pub(crate) const FOUNDED: &str = "FOUNDED";
 /// The maximum number of digests that a group keeps.
 const MAX_DIGESTS: usize = 512;
 /// The length of a digest, in hexadecimal digits.
@@ -53,13 +58,21 @@ pub(crate) fn join(members: &BTreeSet<Who>) -> String {
 }
 
 impl Group {
-    pub(crate) fn new(creator: Who, members: BTreeSet<Who>) -> Self {
+    pub(crate) fn new(creator: Who, founded: u64, members: BTreeSet<Who>) -> Self {
         Self {
             creator,
+            founded,
             members,
             added_at: 0,
             wrote: Vec::new(),
         }
+    }
+
+    /// Returns whether `message` is for another group of this name. `creator` is the one it names.
+    pub(crate) fn is_namesake_in(&self, message: &Message, creator: Option<&Who>) -> bool {
+        let founded = message.lines.number(FOUNDED).unwrap_or_default();
+        creator.is_some_and(|it| *it != self.creator)
+            || founded != self.founded && founded.min(self.founded) != 0
     }
 
     /// Returns whether `author` is a member, or wrote `message` as a member.
@@ -91,6 +104,7 @@ impl Group {
         let lines = Lines::new()
             .with("ID", id)
             .with("CREATOR", &self.creator)
+            .with(FOUNDED, self.founded)
             .with("MEMBERS", join(&self.members))
             .with("ADDED_AT", self.added_at)
             .with(WROTE, self.wrote.join(" "));
@@ -100,7 +114,9 @@ impl Group {
     fn restore(value: &[u8]) -> Option<(String, Self)> {
         let (lines, ..) = Lines::parse(value).ok()?;
         let members = lines.get("MEMBERS")?.split(' ').filter_map(Who::parse);
-        let mut group = Self::new(Who::parse(lines.get("CREATOR")?)?, members.collect());
+        let founded = lines.number(FOUNDED).unwrap_or_default();
+        let creator = Who::parse(lines.get("CREATOR")?)?;
+        let mut group = Self::new(creator, founded, members.collect());
         group.added_at = lines.number("ADDED_AT").unwrap_or_default();
         group.add_digests(&lines);
         Some((lines.get("ID")?.to_owned(), group))

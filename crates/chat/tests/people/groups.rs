@@ -156,6 +156,17 @@ fn a_creator_who_has_left_cannot_replace_the_group_by_a_new_one() {
 }
 
 #[test]
+fn a_creator_may_replace_a_group_that_has_no_one_else() {
+    let mut sim = world(5, 2, 0.0, 0.0);
+    run(&mut sim, 2);
+    for command in [invite(&["bob"]), remove(None), invite(&["bob"]), say("new")] {
+        execute(&mut sim, 0, command);
+    }
+    run(&mut sim, 2);
+    assert_eq!(receivers(&sim, "new"), [1]);
+}
+
+#[test]
 fn a_queued_message_does_not_go_to_a_member_who_was_removed() {
     let mut sim = world(5, 2, 0.0, 0.0);
     run(&mut sim, 2);
@@ -217,6 +228,11 @@ fn the_names_that_an_ambiguous_name_suggests_are_accepted() {
     }
     run(&mut sim, 2);
     assert_eq!(receivers(&sim, "hi"), [1, 2]);
+    let (with, word, most) = (Some("bob".to_owned()), None, 9);
+    execute(&mut sim, 0, Command::History { with, word, most });
+    run(&mut sim, 1);
+    let has_both = |event: &Event| matches!(event, Event::History(all) if all.len() == 2);
+    assert!(user(&sim, 0).events.iter().any(has_both));
 }
 
 #[test]

@@ -84,6 +84,19 @@ def recipients(home: Path) -> None:
     assert [it["text"] for it in entries if it["what"] != "deed"] == ["a question"], entries
 
 
+def namesakes(home: Path) -> None:
+    alice, bob, carol = (Person(name, home) for name in ("alice", "bob", "carol"))
+    meet(alice, bob, carol)
+    alice.type("GROUP CREATE tea bob")
+    bob.wait("said", text="added you to the group tea")
+    bob.type("GROUP tea\nfor alice")
+    alice.wait("said", text="for alice")
+    alice.type("GROUP REMOVE tea bob\nGROUP LEAVE tea\nGROUP CREATE tea bob carol")
+    bob.wait("said", text="added you to the group tea")
+    bob.type("for alice alone")
+    assert "nothing was sent" in bob.wait("refused")["why"]
+
+
 def released(home: Path) -> None:
     """What scripts did with 0.1.4, where all of their messages arrived."""
     alice, retrying = Person("alice", home), Person("retrying", home)
@@ -122,4 +135,4 @@ def released(home: Path) -> None:
 
 
 if __name__ == "__main__":
-    main({"endings": endings, "recipients": recipients, "released": released}[sys.argv[2]])
+    main({case.__name__: case for case in (endings, recipients, namesakes, released)}[sys.argv[2]])

@@ -5,6 +5,8 @@
 //! which contains the acknowledgements for both the courier and the original sender. If the reply
 //! is lost, the courier retransmits the envelope, and the receiver replies again.
 
+use core::time::Duration;
+
 use peerglass_core::{Cx, Key};
 
 use super::Mail;
@@ -64,10 +66,10 @@ impl Mail {
             };
             self.report_stranger(card.clone(), path, has_sent_message, cx);
         }
-        let (Some(path), Some((id, body))) = (path, items.iter().find_map(Item::forwarded)) else {
+        let (Some(path), Some(forwarded)) = (path, items.iter().find_map(Item::forwarded)) else {
             return;
         };
-        let mut items = self.on_forwarded(peer, id, body, cx);
+        let mut items = self.on_forwarded(peer, forwarded, cx);
         let Some(card) = card.filter(|_| !items.is_empty()) else {
             return;
         };
@@ -80,12 +82,11 @@ impl Mail {
     fn on_forwarded(
         &mut self,
         courier: PublicKey,
-        id: Id,
-        body: &[u8],
+        (id, left, body): (Id, Duration, &[u8]),
         cx: &mut Cx<'_, Self>,
     ) -> Vec<Item> {
         let is_visible = self.strangers(cx) != Strangers::Ignore;
-        let (origin, envelope) = match self.unseal_held(body) {
+        let (origin, envelope) = match self.unseal_forwarded(body, left, cx.config()) {
             Ok(opened) => opened,
             Err(why) => {
                 let refused = Some(why);

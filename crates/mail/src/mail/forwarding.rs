@@ -17,6 +17,7 @@ use peerglass_core::Cx;
 use super::Mail;
 use super::holding::hold_id;
 use super::receiving::Origin;
+use crate::config::Config;
 use crate::envelope::{Envelope, Id, Item, Kind, Refusal};
 use crate::flight::Content;
 use crate::headers::Priority;
@@ -166,11 +167,10 @@ impl Mail {
     pub(super) fn open_held(
         &mut self,
         friend: PublicKey,
-        id: Id,
-        body: &[u8],
+        (id, left, body): (Id, Duration, &[u8]),
         cx: &mut Cx<'_, Self>,
     ) -> Result<bool, Refusal> {
-        let (origin, envelope) = self.unseal_held(body)?;
+        let (origin, envelope) = self.unseal_forwarded(body, left, cx.config())?;
         self.reward_courier(friend, origin.peer, &envelope, cx);
         let Some(acks) = self.on_envelope(origin, envelope, cx) else {
             return Ok(false);
@@ -185,6 +185,29 @@ impl Mail {
             self.queue_hold(friend, request, relayed_for, items.collect(), life, cx);
         }
         Ok(true)
+    }
+
+    /// Decrypts an envelope that its friend would have held for the time `left`. A message in it
+    /// waits for its predecessor that much less as it has already spent at the friend.
+    pub(super) fn unseal_forwarded(
+        &mut self,
+        body: &[u8],
+        left: Duration,
+        config: &Config,
+    ) -> Result<(Origin, Envelope), Refusal> {
+        let (origin, mut envelope) = self.unseal_held(body)?;
+        for item in &mut envelope.items {
+            if let Item::Message {
+                left: life,
+                order: Some(order),
+                ..
+            } = item
+            {
+                let age = (*life).min(config.longest_life).saturating_sub(left);
+                order.wait = order.wait.saturating_sub(age);
+            }
+        }
+        Ok((origin, envelope))
     }
 
     /// Decrypts a forwarded envelope.

@@ -18,19 +18,20 @@
 //! receiver's key may have expired, or the acknowledgement may be lost. `forwarding` has the
 //! friend's side.
 
+mod progress;
+
 use core::iter;
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use peerglass_core::Cx;
 
+pub(super) use self::progress::Progress;
 use super::Mail;
 use super::contacts::ContactState;
 use crate::envelope::{Id, Item, Kind, Refusal};
 use crate::flight::LARGE;
-use crate::headers::{Lane, Priority};
 use crate::interface::State;
 use crate::keys::PublicKey;
 use crate::outbox::{Attributes, Draft, QueueKey};
@@ -64,38 +65,6 @@ impl Backoff {
     }
 }
 
-/// How far each queue has been searched for messages that a friend should hold. Without that, every
-/// new message and every answer of a friend would scan the whole backlog.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Cursors {
-    /// The first number that is not examined yet, by friend, receiver and lane.
-    next: BTreeMap<(PublicKey, PublicKey, Lane), u64>,
-}
-
-impl Cursors {
-    /// Returns the most urgent of the `open` messages for `peer` that is not examined yet.
-    fn advance(
-        &mut self,
-        friend: PublicKey,
-        peer: PublicKey,
-        open: &BTreeSet<QueueKey>,
-    ) -> Option<QueueKey> {
-        let mut lanes = (Priority::ALL.into_iter()).flat_map(|it| [(it, false), (it, true)]);
-        let &(lane, number) = lanes.find_map(|lane| {
-            let next = self.next.get(&(friend, peer, lane)).map_or(0, |it| *it);
-            open.range((lane, next)..=(lane, u64::MAX)).next()
-        })?;
-        self.next.insert((friend, peer, lane), number + 1);
-        Some((lane, number))
-    }
-
-    /// Starts all searches again. Needed whenever an open message loses its request, or its receiver
-    /// changes.
-    pub(super) fn rewind(&mut self) {
-        self.next.clear();
-    }
-}
-
 /// Returns the id of the message that asks `friend` to hold, for `to`, the acknowledgement of the
 /// forwarded message `id`. The function is its own inverse, by which the friend recovers `id`.
 pub(super) fn hold_id(friend: PublicKey, to: PublicKey, id: Id) -> Id {
@@ -126,7 +95,7 @@ impl Mail {
     fn take_unrequested(&mut self, friend: PublicKey, peer: PublicKey) -> Vec<QueueKey> {
         let slots = self.free_hold_slots(friend);
         let open = self.contacts.get(peer).map(|it| &it.open);
-        let unexamined = iter::from_fn(|| self.hold_cursors.advance(friend, peer, open?));
+        let unexamined = iter::from_fn(|| self.hold_progress.advance(friend, peer, open?));
         let is_new = |it: &Draft| is_holdable(it) && self.outbox.hold_request(friend, it).is_none();
         let new = unexamined.filter(|queue_key| self.outbox.get(queue_key.1).is_some_and(is_new));
         new.take(slots).collect()
@@ -152,14 +121,8 @@ impl Mail {
     /// full go first.
     fn repeat_holds(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
         for friend in self.friends_for(peer, cx) {
-            let had_no_room = |(_, draft): &(QueueKey, &Draft)| {
-                let request = self.outbox.hold_request(friend, draft);
-                let request = request.and_then(|number| self.outbox.get(number));
-                request.is_some_and(|it| it.state == State::Refused(Refusal::Full))
-            };
             let room = self.free_hold_slots(friend);
-            let mut queue_keys =
-                limit_to_repeated_bytes(self.holdable(peer).filter(had_no_room).take(room / 2));
+            let mut queue_keys = self.take_refused(friend, peer);
             let others = self
                 .holdable(peer)
                 .filter(|(queue_key, _)| !queue_keys.contains(queue_key));
@@ -171,9 +134,36 @@ impl Mail {
         }
     }
 
+    /// Returns the next batch of the messages for `peer` that `friend` has refused as full. The
+    /// caller has to request them.
+    fn take_refused(&mut self, friend: PublicKey, peer: PublicKey) -> Vec<QueueKey> {
+        let had_no_room = |(_, draft): &(QueueKey, &Draft)| {
+            let request = self.outbox.hold_request(friend, draft);
+            let request = request.and_then(|number| self.outbox.get(number));
+            request.is_some_and(|it| it.state == State::Refused(Refusal::Full))
+        };
+        let refused = self.holdable(peer).filter(had_no_room);
+        let batch = limit_to_repeated_bytes(refused.take(self.free_hold_slots(friend) / 2));
+        if !batch.is_empty() {
+            self.hold_progress.note_retry(friend, peer);
+        }
+        batch
+    }
+
+    /// Sends `friend` the next batches of refused messages, once it has taken all earlier ones.
+    fn continue_retries(&mut self, friend: PublicKey, cx: &mut Cx<'_, Self>) {
+        if self.free_hold_slots(friend) == MAX_PENDING_HOLDS {
+            for peer in self.hold_progress.take_retried(friend) {
+                for queue_key in self.take_refused(friend, peer) {
+                    self.request_hold(friend, peer, queue_key, cx);
+                }
+            }
+        }
+    }
+
     /// Forgets all requests to hold messages for `peer`, so that each is made again.
     pub(super) fn reset_holds(&mut self, peer: PublicKey, cx: &mut Cx<'_, Self>) {
-        self.hold_cursors.rewind();
+        self.hold_progress.rewind();
         let ids: Vec<Id> = self.holdable(peer).map(|(_, draft)| draft.id).collect();
         for id in ids {
             self.cancel_holds(peer, id, cx);
@@ -317,9 +307,12 @@ impl Mail {
             }
             self.set_message_state(number, State::Held { by: friend }, cx);
         }
-        if matches!(state, State::Delivered | State::Refused(_)) {
-            self.request_all_holds(cx);
+        match state {
+            State::Delivered => self.continue_retries(friend, cx),
+            State::Refused(_) => drop(self.hold_progress.take_retried(friend)),
+            _ => return,
         }
+        self.request_all_holds(cx);
     }
 
     /// Returns whether a friend has yet to answer a request to hold a message.

@@ -9,7 +9,7 @@
 //! |---|---|
 //! | a later message of the lane has nothing to wait for | further traffic |
 //! | the sender answers [`Item::Gap`] with [`Item::Skip`] | a live path |
-//! | all earlier messages have expired | nothing |
+//! | all earlier messages have expired; through a friend or in a bundle, the predecessor has | nothing |
 //!
 //! A message that no current path may carry, because it is private or a gateway blocks its topic,
 //! does not count as being sent. Senders up to 0.1.1 state no [`Order`], and their messages wait
@@ -28,7 +28,7 @@ use crate::outbox::{Draft, QueueKey};
 use crate::paths::Constraints;
 
 /// The number of predecessors whose expiry is looked up for a message. An upper bound stands in for
-/// the others, so that exporting a long queue takes linear time.
+/// the others, so that sending a long queue takes linear time.
 const MAX_INSPECTED: usize = 64;
 
 impl ContactState {
@@ -42,12 +42,13 @@ impl ContactState {
 }
 
 impl Mail {
-    /// Returns the predecessor and the order that are sent with `draft`.
+    /// Returns the predecessor and the order that are sent with `draft`. A copy that `is_indirect`
+    /// goes through a friend or in a bundle.
     pub(super) fn order_of(
         &self,
         draft: &Draft,
         queue_key: QueueKey,
-        same_way: fn(&Draft) -> bool,
+        is_indirect: bool,
         date: Time,
         cx: &Cx<'_, Self>,
     ) -> (Option<Id>, Option<Order>) {
@@ -64,12 +65,18 @@ impl Mail {
             .open_before(draft.to, queue_key)
             .rev()
             .map(|entry| entry.1)
-            .filter(|it| same_way(it))
+            .filter(|it| !is_indirect || it.may_go_indirectly() && is_sent(it))
             .peekable();
         let after = earlier.peek().map(|before| before.id);
         let mut ends = earlier.filter(is_sent).map(|it| it.until);
-        let nearest = ends.by_ref().take(MAX_INSPECTED).max();
-        let end = nearest.max(ends.next().and(self.outbox.last_expiry()));
+        let end = if is_indirect {
+            // The receiver cannot ask the sender about a gap, so a predecessor that has expired
+            // would block it for the life of messages that it has long had.
+            ends.next()
+        } else {
+            let nearest = ends.by_ref().take(MAX_INSPECTED).max();
+            nearest.max(ends.next().and(self.outbox.last_expiry()))
+        };
         let position = draft.position;
         let wait = end.unwrap_or(date).since(date);
         (after, (position > 0).then_some(Order { position, wait }))
@@ -123,7 +130,7 @@ impl Mail {
             return contact.is_some_and(|it| it.paths.has_private(cx.now(), cx.config()));
         }
         let excluded = self
-            .message_header(queue_key, |_| true, cx)
+            .message_header(queue_key, false, cx)
             .map_or(0, |item| self.excluded_paths(peer, &item));
         let constraints = Constraints {
             excluded,

@@ -408,7 +408,7 @@ impl Mail {
             Kind::Hold => self
                 .hold(peer, (id, to), left, (body, headers.priority), cx)
                 .map(|()| true),
-            Kind::Forward => self.open_held(peer, id, &body, cx),
+            Kind::Forward => self.open_held(peer, (id, left, &body), cx),
         };
         match outcome {
             Ok(false) if kind == Kind::Own => {

@@ -39,7 +39,7 @@ use crate::frame::{Frame, Message};
 use crate::headers::Priority;
 use crate::interface::{Event, State};
 use crate::keys::PublicKey;
-use crate::outbox::{Draft, Outbox, QueueKey};
+use crate::outbox::{Outbox, QueueKey};
 use crate::paths::{Change, Constraints, Path};
 
 impl Mail {
@@ -173,7 +173,7 @@ impl Mail {
         let first = heads.find(has_credit);
         let queue_key = first.or_else(|| self.next_for_spare_slot(peer))?;
         self.contacts.get_mut(peer)?.due.remove(&queue_key);
-        let item = self.message_header(queue_key, |_| true, cx)?;
+        let item = self.message_header(queue_key, false, cx)?;
         let draft = self.outbox.get(queue_key.1)?;
         let constraints = Constraints {
             bytes: draft.body.len(),
@@ -185,7 +185,7 @@ impl Mail {
 
     /// Returns a waiting message as it goes to a friend or into a bundle.
     pub(crate) fn message_item(&mut self, queue_key: QueueKey, cx: &Cx<'_, Self>) -> Option<Item> {
-        let mut item = self.message_header(queue_key, Draft::may_go_indirectly, cx)?;
+        let mut item = self.message_header(queue_key, true, cx)?;
         self.load_body(queue_key.1, &mut item);
         Some(item)
     }
@@ -197,16 +197,16 @@ impl Mail {
     }
 
     /// Returns a waiting message without its body, which may be on disk and is not needed to choose
-    /// a path. Its receiver will wait only for the earlier messages that take the `same_way`.
+    /// a path. See [`Self::order_of`] for `is_indirect`.
     pub(super) fn message_header(
         &mut self,
         queue_key: QueueKey,
-        same_way: fn(&Draft) -> bool,
+        is_indirect: bool,
         cx: &Cx<'_, Self>,
     ) -> Option<Item> {
         let date = self.date(cx);
         let draft = self.outbox.get(queue_key.1)?;
-        let (after, order) = self.order_of(draft, queue_key, same_way, date, cx);
+        let (after, order) = self.order_of(draft, queue_key, is_indirect, date, cx);
         let relayed_for = draft.relayed_for.filter(|_| draft.kind == Kind::Hold);
         Some(Item::Message {
             id: draft.id,

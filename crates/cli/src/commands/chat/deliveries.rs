@@ -90,10 +90,13 @@ impl Deliveries {
         }
     }
 
-    /// Returns the number of messages that are not known to have reached all recipients.
-    pub(super) fn undelivered(&self) -> u64 {
-        let messages = self.messages.values();
-        messages.filter(|message| !message.is_done()).count() as u64
+    /// Counts the messages that are not known to have reached all recipients: those that have failed
+    /// for a recipient, and the others.
+    pub(super) fn undelivered(&self) -> (u64, u64) {
+        let messages = self.messages.values().filter(|message| !message.is_done());
+        let failed = (messages.clone()).filter(|message| message.count(&[Delivery::Failed]) > 0);
+        let failed = failed.count();
+        (failed as u64, (messages.count() - failed) as u64)
     }
 
     /// Returns the next time at which a message is to be reported as pending.

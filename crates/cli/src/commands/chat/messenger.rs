@@ -110,11 +110,14 @@ impl Messenger {
         }
     }
 
-    /// Returns the user whom `target` means now, or the creator of the group that it means.
-    pub(super) fn identify_target(&self, target: &Target) -> Option<Who> {
+    /// Returns the user whom `target` means now, or the origin of the group that it means.
+    pub(super) fn identify_target(&self, target: &Target) -> Option<(Who, u64)> {
         match target {
-            Target::Person(name) => self.identify(name),
-            Target::Group(id) => self.lan()?.chat().group_creator(id).cloned(),
+            Target::Person(name) => Some((self.identify(name)?, 0)),
+            Target::Group(id) => {
+                let (creator, founded) = self.lan()?.chat().group_origin(id)?;
+                Some((creator.clone(), founded))
+            }
         }
     }
 

@@ -3,7 +3,7 @@
 //! The wire format (LSNP) has no line breaks within a message, so each line becomes a message of
 //! its own. The first line selects the receiver. A later line of a text is never run as a command.
 //! A paste that begins with a command and names another receiver later must consist of commands
-//! only. So must one that begins with `POST` in a conversation, where it may be an HTTP request.
+//! only. In a conversation, one that begins with `POST` is refused: it may be an HTTP request.
 
 use peerglass_chat::Command;
 use peerglass_core::internal::{pasted, redact};
@@ -13,7 +13,8 @@ use super::typed::{self, ParsedLine};
 const MIXED: &str = "nothing was sent: the pasted lines mix commands and text. Paste the text \
                      after DM NAME, POST or GROUP ID";
 const PUBLIC: &str = "nothing was sent: the pasted lines begin with POST, which writes to everyone. \
-                      Paste them after DM NAME or GROUP ID, or type DM first to post them";
+                      Paste them behind DM NAME or GROUP ID on the same line. To post them, first \
+                      close the conversation with DM";
 
 /// Returns the lines of `input` that are not blank.
 pub(super) fn lines(input: &str) -> impl Iterator<Item = &str> {
@@ -35,7 +36,7 @@ pub(super) fn read(input: &str, in_conversation: bool) -> Vec<ParsedLine> {
         ParsedLine::Meet(word) if later.iter().all(is_text) => {
             return vec![ParsedLine::Meet(word + &rest.concat())];
         }
-        ParsedLine::Submit(Command::Post { .. }) if in_conversation && !is_redirected => {
+        ParsedLine::Submit(Command::Post { .. }) if in_conversation => {
             return vec![ParsedLine::Usage(PUBLIC)];
         }
         _ if is_text(&first) || in_conversation && !names_receiver(&first) && !is_redirected => {

@@ -376,7 +376,8 @@ fn show_event(event: &Event, chat: &Messenger, screen: &mut Screen) -> Result<()
 
 fn show_groups(all: &[(String, Vec<String>)], screen: &mut Screen) -> Result<(), Failure> {
     let line = |(group, members): &(String, Vec<String>)| {
-        format!("{}: you, {}", one_line(group), one_line(members.join(", ")))
+        let others = String::from_iter(members.iter().map(|name| format!(", {name}")));
+        format!("{}: you{}", one_line(group), one_line(others))
     };
     let lines: Vec<String> = all.iter().map(line).collect();
     let text = if lines.is_empty() {

@@ -171,7 +171,7 @@ impl Mail {
         };
         cx.unsave((Contacts::ROW, contact.row));
         self.refuse_sends(peer, cx);
-        self.hold_cursors.rewind();
+        self.hold_progress.rewind();
         for (_, number) in contact.open {
             if let Some(draft) = self.outbox.forget(number) {
                 cx.unsave((Outbox::ROW, number));

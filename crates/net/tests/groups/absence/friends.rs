@@ -1,5 +1,7 @@
 //! What a friend stores for a member that is away.
 
+use peerglass_net::subscriptions::Publication;
+
 use super::*;
 
 #[test]
@@ -78,4 +80,42 @@ fn a_friend_stores_no_job_and_a_later_publication_does_not_wait_for_it() {
     let [oven, archive] = [worker(), durable()].map(|it| subscribe(&mut world, &baker, it));
     assert_eq!(read_later(&mut world, &archive), orders);
     assert!(read(&mut world, &oven).is_empty());
+}
+
+#[test]
+fn a_publication_does_not_wait_for_one_that_has_expired_at_the_friend() {
+    let hour = SECOND * 3600;
+    // The second publication expires, because it is older or because it is briefer.
+    for (lives, expected) in [([2, 2, 2], &["2"][..]), ([9, 1, 9], &["0", "2"])] {
+        let mut star = Star::new();
+        let shop = star.join("shop");
+        let _archive = star.join_with("bob", durable());
+        star.world.crash("bob");
+        shop.add_friend(star.hub.card());
+        for (number, life) in lives.into_iter().enumerate() {
+            let order = Publication::new("order", number.to_string()).expires(hour * life);
+            star.world.run(shop.publish_with(order)).unwrap().unwrap();
+            star.world.run_for([SECOND, hour, SECOND][number]);
+        }
+        star.world.crash("shop");
+        star.world.run_for(hour * 3 / 2);
+        let archive = star.join_with("bob", durable());
+        assert_eq!(read_later(&mut star.world, &archive), expected);
+    }
+}
+
+#[test]
+fn a_friend_that_has_room_again_gets_all_that_it_had_refused_at_once() {
+    let mut star = Star::new();
+    star.world.configure("hub", |config| config.held = 0);
+    let shop = star.join("shop");
+    let _archive = star.join_with("bob", durable());
+    star.world.crash("bob");
+    shop.add_friend(star.hub.card());
+    let orders = publish(&mut star.world, &shop, 100);
+    star.world.configure("hub", |config| config.held = 1 << 20);
+    star.world.run_for(SECOND * 130);
+    star.world.crash("shop");
+    let archive = star.join_with("bob", durable());
+    assert_eq!(read_later(&mut star.world, &archive), orders);
 }

@@ -1,7 +1,7 @@
 //! Where plain text goes: to the open conversation, or else to a user who has written and is the
 //! only one online.
 //!
-//! A name can pass to another key, or to another creator's group. A conversation therefore belongs
+//! A name can pass to another key, or to another group. A conversation therefore belongs
 //! to the user or group that had the name first.
 
 use peerglass_chat::{Command, Entry, What, Who};
@@ -28,10 +28,17 @@ pub(super) struct Addressee {
 
 #[derive(PartialEq, Eq)]
 enum Identity {
-    Known(Who),
+    /// A user, or the creator of a group with the time of its creation.
+    Known(Who, u64),
     /// A script has named a user or group that has not appeared yet.
     Pending,
     Refused,
+}
+
+impl Identity {
+    fn user(who: Who) -> Self {
+        Self::Known(who, 0)
+    }
 }
 
 impl Conversation {
@@ -48,7 +55,7 @@ impl Conversation {
     pub(super) fn open(&mut self, target: Target) -> Result<(), Failure> {
         let can_appear = matches!(target, Target::Person(_)) || self.messenger.lan().is_some();
         let identity = match self.messenger.identify_target(&target) {
-            Some(who) => Identity::Known(who),
+            Some((who, founded)) => Identity::Known(who, founded),
             None if can_appear && !self.screen.has_prompt() => Identity::Pending,
             None => Identity::Refused,
         };
@@ -64,9 +71,9 @@ impl Conversation {
     pub(super) fn bind_pending(&mut self) {
         if let Some(open) = &mut self.open
             && open.identity == Identity::Pending
-            && let Some(who) = self.messenger.identify_target(&open.target)
+            && let Some((who, founded)) = self.messenger.identify_target(&open.target)
         {
-            open.identity = Identity::Known(who);
+            open.identity = Identity::Known(who, founded);
         }
     }
 
@@ -80,7 +87,7 @@ impl Conversation {
             && !self.knows_open_identity()
             && let (Some(open), Some(new)) = (&mut self.open, trusted)
         {
-            open.identity = Identity::Known(new);
+            open.identity = Identity::user(new);
         }
         Ok(())
     }
@@ -89,7 +96,7 @@ impl Conversation {
     /// the message, so the identities must match.
     pub(super) fn note_author(&mut self, entry: &Entry) {
         if entry.what == What::Dm {
-            let author = entry.from.clone().map(Identity::Known);
+            let author = entry.from.clone().map(Identity::user);
             self.last_author = self
                 .only_user()
                 .filter(|it| Some(&it.identity) == author.as_ref());
@@ -142,7 +149,7 @@ impl Conversation {
         let mut addressee = None;
         if let Question::Message { to } = &question {
             let target = Target::Person(to.clone());
-            let Some(identity) = self.messenger.identify(to).map(Identity::Known) else {
+            let Some(identity) = self.messenger.identify(to).map(Identity::user) else {
                 // The text that may follow is not meant for the open conversation.
                 if let Some(open) = &mut self.open {
                     open.identity = Identity::Refused;
@@ -167,7 +174,9 @@ impl Conversation {
 
     fn is_current(&self, Addressee { target, identity }: &Addressee) -> bool {
         match (identity, self.messenger.identify_target(target)) {
-            (Identity::Known(then), Some(now)) => *then == now,
+            (Identity::Known(..), Some((who, founded))) => {
+                *identity == Identity::Known(who, founded)
+            }
             // The messenger explains what is wrong with the name.
             (Identity::Pending, _) => true,
             _ => false,
@@ -178,7 +187,7 @@ impl Conversation {
     fn knows_open_identity(&self) -> bool {
         let Some(Addressee {
             target: Target::Person(_),
-            identity: Identity::Known(who),
+            identity: Identity::Known(who, _),
         }) = &self.open
         else {
             return false;
@@ -195,7 +204,7 @@ impl Conversation {
         let name = self.online.first().filter(|_| self.online.len() == 1)?;
         Some(Addressee {
             target: Target::Person(name.clone()),
-            identity: Identity::Known(self.messenger.identify(name)?),
+            identity: Identity::user(self.messenger.identify(name)?),
         })
     }
 

@@ -168,7 +168,10 @@ impl Conversation {
         if self.messenger.holds_posts() {
             problems.push("the last posts leave at once, so iPhones may drop them".to_owned());
         }
-        let late = self.deliveries.undelivered();
+        let (failed, late) = self.deliveries.undelivered();
+        if failed > 0 {
+            problems.push(format!("{} not delivered", count(failed, "message")));
+        }
         if late > 0 {
             problems.push(format!(
                 "{} not delivered yet: what is kept is sent when this chat runs again",

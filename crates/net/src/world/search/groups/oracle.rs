@@ -178,8 +178,16 @@ fn readers(readings: &Readings, number: usize) -> Vec<usize> {
 }
 
 impl Published {
+    /// Some publications are brief, and must not hold up the later ones once they have expired.
+    pub(super) fn life(&self) -> Duration {
+        match (self.topic, self.number % 4) {
+            (Topic::News, 1) => SETTLE_TIME / 4,
+            _ => LIFE,
+        }
+    }
+
     fn is_live(&self, presence: &Presence) -> bool {
-        presence.now + SETTLE_TIME < self.at + LIFE
+        presence.now + SETTLE_TIME < self.at + self.life()
     }
 
     fn check_copies(&mut self, readers: &[usize], presence: &Presence, verdict: &mut Verdict) {

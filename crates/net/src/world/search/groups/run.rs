@@ -263,7 +263,8 @@ impl Run {
         let began = self.world.now();
         let unknown = self.metric(member, DROPPED, |it| it == "unknown");
         let drops = self.drops(member);
-        let result = self.complete(net.publish(format!("{topic:?}"), number.to_string()));
+        let publication = Publication::new(format!("{topic:?}"), number.to_string());
+        let result = self.complete(net.publish_with(publication.expires(call.life())));
         // While a call waits, earlier copies may expire.
         if self.world.now() == began && topic != Topic::Turns {
             *self.omitted.entry(member).or_default() += self.drops(member) - drops;
