@@ -70,6 +70,11 @@ fn plain_text_goes_only_to_the_user_who_was_named() {
 }
 
 #[test]
+fn a_conversation_does_not_pass_to_a_new_group_of_the_same_name() {
+    support::in_a_namespace("chat/scripts.py", &["namesakes"]);
+}
+
+#[test]
 fn a_script_for_an_earlier_release_succeeds_if_its_messages_arrive() {
     support::in_a_namespace("chat/scripts.py", &["released"]);
 }

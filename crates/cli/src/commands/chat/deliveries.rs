@@ -210,10 +210,13 @@ mod tests {
             all.overdue(now + PENDING_DELAY),
             ["  sent, and no answer yet: bob"]
         );
-        assert_eq!(all.undelivered(), 1);
+        assert_eq!(all.undelivered(), (0, 1));
         let done = all.update(1, "bob", Delivery::Delivered);
         assert_eq!(done.as_deref(), Some("  delivered to bob"));
-        assert_eq!((all.due(), all.undelivered()), (None, 0));
+        assert_eq!((all.due(), all.undelivered()), (None, (0, 0)));
+        all.begin(&entry(What::Dm, 1), now);
+        all.update(1, "bob", Delivery::Failed);
+        assert_eq!(all.undelivered(), (1, 0));
     }
 
     #[test]

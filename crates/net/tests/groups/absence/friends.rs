@@ -1,6 +1,6 @@
 //! What a friend stores for a member that is away.
 
-use peerglass_net::subscriptions::Publication;
+use peerglass_net::Message;
 
 use super::*;
 
@@ -93,8 +93,11 @@ fn a_publication_does_not_wait_for_one_that_has_expired_at_the_friend() {
         star.world.crash("bob");
         shop.add_friend(star.hub.card());
         for (number, life) in lives.into_iter().enumerate() {
-            let order = Publication::new("order", number.to_string()).expires(hour * life);
-            star.world.run(shop.publish_with(order)).unwrap().unwrap();
+            let order = Message::from(number.to_string()).expires(hour * life);
+            star.world
+                .run(shop.publish("order", order))
+                .unwrap()
+                .unwrap();
             star.world.run_for([SECOND, hour, SECOND][number]);
         }
         star.world.crash("shop");

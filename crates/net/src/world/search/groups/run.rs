@@ -16,7 +16,7 @@ use super::presence::Presence;
 use super::{Invariant, LIFE, SECOND, Verdict};
 use crate::subscriptions::{Publication, Subscribe, Subscriber};
 use crate::world::search::MOMENT;
-use crate::{Config, Net, Tier, TransportInfo, World};
+use crate::{Config, Message, Net, Tier, TransportInfo, World};
 
 /// The interval at which the oracle checks during a wait.
 const TICK: Duration = Duration::from_secs(15);
@@ -263,8 +263,8 @@ impl Run {
         let began = self.world.now();
         let unknown = self.metric(member, DROPPED, |it| it == "unknown");
         let drops = self.drops(member);
-        let publication = Publication::new(format!("{topic:?}"), number.to_string());
-        let result = self.complete(net.publish_with(publication.expires(call.life())));
+        let message = Message::from(number.to_string()).expires(call.life());
+        let result = self.complete(net.publish(format!("{topic:?}"), message));
         // While a call waits, earlier copies may expire.
         if self.world.now() == began && topic != Topic::Turns {
             *self.omitted.entry(member).or_default() += self.drops(member) - drops;
