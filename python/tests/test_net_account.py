@@ -75,3 +75,25 @@ def test_keep_rejected_keeps_the_order_of_jobs(
             job.accept()
 
     world.run(main())
+
+
+def test_the_exception_of_a_logging_handler_is_reported(
+    world: World, peers: tuple[net.Net, net.Net], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shop, oven = peers
+    world.run(oven.subscribe("order", durable="all"))
+    world.crash("oven")
+    world.run(shop.publish("order", "rolls"))
+    reported = []
+    monkeypatch.setattr("sys.unraisablehook", lambda it: reported.append(it.exc_type))
+    monkeypatch.setattr(logging.getLogger("peerglass.net"), "filters", [lambda _: 1 / 0])
+    world.run(shop.close())
+    assert reported == [ZeroDivisionError]
+
+
+def test_cancel_names_its_argument_if_it_gets_an_id(
+    world: World, peers: tuple[net.Net, net.Net]
+) -> None:
+    shop, oven = peers
+    with pytest.raises(TypeError, match="`send` has returned"):
+        shop.cancel(world.run(shop.send(oven.key, "hello")).id)

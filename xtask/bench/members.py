@@ -14,6 +14,7 @@ a week. `churn` therefore runs in real time, with a short life and frequent repl
 """
 
 import asyncio
+import logging
 import os
 import sys
 import tempfile
@@ -54,6 +55,7 @@ async def guests(args: Namespace) -> None:
 
 
 async def churn(args: Namespace) -> None:
+    logging.disable(logging.WARNING)  # Each member that expires would cause a warning.
     invite = sys.executable, "-m", "peerglass", "invite", "team.key"
     await asyncio.to_thread(check_output, invite)
     async with peer("hub", args.life, listen=ADDRESS) as hub:
@@ -166,9 +168,9 @@ def arguments() -> Namespace:
     add(
         churn,
         members=(20, size),
-        life=(240, "`life_secs`"),
+        life=(360, "`life_secs`"),
         lives=(4, "the length of the run"),
-        interval=(6, "seconds between replacements"),
+        interval=(1, "seconds of rest between replacements"),
     ).add_argument("--guests", action="store_true", help=SUPPRESS)
     add(hours, members=(20, size), hours=(400, "the length of the run"))
     add(idle, members=(100, size))

@@ -162,6 +162,8 @@ class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
 
     def cancel(self, sent: Sent) -> None:
         """Cancels a message, unless it has been delivered."""
+        if not isinstance(sent, Sent):
+            raise TypeError(f"cannot cancel {sent!r}: pass the object that `send` has returned")
         self._peer.cancel(sent._sent)
 
     async def request(

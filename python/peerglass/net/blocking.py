@@ -191,7 +191,7 @@ class Net(_Source[Message | Question | Broadcast | Stranger]):
 
     def cancel(self, sent: Sent) -> None:
         """Cancels a message, unless it has been delivered."""
-        self._thread.call(self._inner.cancel, sent._inner)
+        self._thread.call(self._inner.cancel, sent._inner if isinstance(sent, Sent) else sent)
 
     send = _forward(_peer.Net.send, Sent)
     serve = _forward(_peer.Net.serve, Server)
