@@ -28,7 +28,7 @@ use crate::history::{CLOCK, Entry, What};
 use crate::interface::Event;
 use crate::message::{Kind, Message};
 use crate::people::{Sender, Who};
-use crate::roster::{FOUNDED, Group, WROTE, digest, join};
+use crate::roster::{FOUNDED, Group, WROTE, digest, founded_in, join};
 use crate::user::split;
 
 /// The maximum number of a former member's messages that the removal lists.
@@ -319,15 +319,12 @@ impl Chat {
         let id = message.get("GROUP_ID").filter(|id| id.len() <= 128);
         let id = id.ok_or("it names no group")?.to_owned();
         let known = self.roster.groups().get(&id);
+        let is_namesake = known.is_some_and(|it| it.is_namesake_in(message));
         let result = match message.kind {
             Kind::GroupCreate => self.on_group_create(sender, message, &id, cx),
-            _ if known
-                .is_some_and(|it| it.is_namesake_in(message, creator_in(message).as_ref())) =>
-            {
-                Err("it is for another group of this name")
-            }
+            Kind::GroupMessage if self.hold(sender, message, &id, cx) => return Ok(()),
+            _ if is_namesake => Err("it is for another group of this name"),
             Kind::GroupUpdate => self.on_group_update(sender, message, &id, cx),
-            _ if self.hold(sender, message, &id, cx) => return Ok(()),
             _ => self.on_group_message(sender, message, &id, cx),
         };
         match result {
@@ -351,20 +348,23 @@ impl Chat {
         let (mut members, has_me) = self.parse_members(message, "MEMBERS");
         let known = self.roster.groups().get(id);
         let before = known.map(|it| it.members.clone());
-        // A creator may replace its earlier group if this peer has no one else in it.
-        let is_in_the_way = |it: &Group| {
-            it.is_namesake_in(message, Some(&sender.who))
-                && (it.creator != sender.who || it.members.iter().any(|who| *who != sender.who))
-        };
+        // The inbox does not remember a declined invitation, or a repetition would be acknowledged.
+        let this = (Some(&sender.who), message.get("MESSAGE_ID"));
+        let is_this = |it: &Entry| (it.from.as_ref(), Some(&*it.id)) == this;
+        let was_declined =
+            !self.inbox.is_duplicate(sender, message) && self.history.of_group(id).any(is_this);
         if !has_me {
             // Recorded drop reason: this peer is not a member.
             return Err("it is about a group of others");
-        } else if known.is_some_and(is_in_the_way) {
-            // The inbox does not remember it, or a repetition would be acknowledged.
-            let line = |key| message.get(key).unwrap_or_default();
-            let this = (Some(&sender.who), line("MESSAGE_ID"), line("TIMESTAMP"));
-            let is_same = |it: &Entry| (it.from.as_ref(), &*it.id, &*it.stamp) == this;
-            if !self.history.of_group(id).any(is_same) {
+        } else if was_declined
+            || known.is_some_and(|it| !it.yields_to(&sender.who, message, &members))
+        {
+            // Other programs get no answer, and may send no id.
+            let is_new = match sender.who.is_ours() {
+                true => !was_declined,
+                false => self.inbox.is_new(sender, message, cx),
+            };
+            if is_new {
                 let summary =
                     format!("cannot add you to their group {id}: you are in another of that name");
                 self.add_entry_from(sender, message, What::Deed, summary, cx);
@@ -377,8 +377,7 @@ impl Chat {
         }
         if self.inbox.is_new(sender, message, cx) {
             members.insert(sender.who.clone());
-            let founded = message.lines.number(FOUNDED).unwrap_or_default();
-            let mut group = Group::new(sender.who.clone(), founded, members);
+            let mut group = Group::new(sender.who.clone(), founded_in(message), members);
             group.added_at = message.lines.number(CLOCK).unwrap_or_default();
             self.roster.set_group(id, group, cx);
             if let Some(before) = before {
@@ -505,9 +504,4 @@ impl Chat {
         };
         (others.map(|(user, _)| who(user)).collect(), has_me)
     }
-}
-
-/// Returns the creator that a message names. Two creators may have chosen the same group id.
-fn creator_in(message: &Message) -> Option<Who> {
-    message.get("CREATOR").and_then(Who::parse)
 }

@@ -158,11 +158,11 @@ impl Outbox {
         open.map(|(number, _)| *number)
     }
 
-    /// Returns the number and the kind of each message of the group `id` that is pending for `who`.
-    pub(crate) fn of_group(&self, id: &str, who: &Who) -> impl Iterator<Item = (u64, Kind)> {
+    /// Returns the messages of the groups named `id` that are pending for `who`, with their numbers.
+    pub(crate) fn of_group(&self, id: &str, who: &Who) -> impl Iterator<Item = (u64, &Message)> {
         self.waiting_for(who).filter_map(move |number| {
             let (draft, _) = self.outgoing(number)?;
-            (draft.get("GROUP_ID") == Some(id)).then_some((number, draft.kind))
+            (draft.get("GROUP_ID") == Some(id)).then_some((number, draft))
         })
     }
 
@@ -399,9 +399,10 @@ impl Chat {
         {
             person.acknowledged.push(first.kind);
         }
-        let declined = (self.outbox.outgoing(number))
-            .filter(|(draft, _)| (draft.kind, delivery) == (Kind::GroupCreate, Delivery::Failed))
-            .and_then(|(draft, _)| draft.get("GROUP_ID").map(str::to_owned));
+        let declined = (self.outbox.pending.get(&number))
+            .filter(|it| it.open.contains(&who))
+            .filter(|it| (it.draft.kind, delivery) == (Kind::GroupCreate, Delivery::Failed))
+            .and_then(|it| it.draft.get("GROUP_ID").map(str::to_owned));
         self.finish_delivery(number, &who, delivery, cx);
         if let Some(id) = declined {
             self.on_invitation_declined(&id, &who, cx);

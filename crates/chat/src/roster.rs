@@ -26,7 +26,7 @@ use crate::people::{Contact, LookupError, People, Person, Who};
 use crate::{Chat, user};
 
 pub(crate) use dialects::{Acknowledges, endpoints};
-pub(crate) use groups::{FOUNDED, Group, Groups, WROTE, digest, join};
+pub(crate) use groups::{FOUNDED, Group, Groups, WROTE, creator_in, digest, founded_in, join};
 pub(crate) use presence::MAX_NAME_LEN;
 pub(crate) use relay::RELAY_TO;
 

@@ -34,7 +34,7 @@ impl Chat {
                 return Self::refuse(why, cx);
             }
         };
-        // First, because the new key is no member, and must not inherit a group's messages.
+        // First, so that what waits for the old key as a member is not readdressed to a non-member.
         self.drop_from_groups(&old, cx);
         for number in self.outbox.readdress(&old, &new, cx) {
             self.mail_outbox.cancel(number, &old);

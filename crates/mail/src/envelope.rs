@@ -182,7 +182,8 @@ impl Channel {
 pub(crate) struct Order {
     /// Higher for a later message, and never zero.
     pub(crate) position: u64,
-    /// The time for which an earlier message of its lane may still be sent.
+    /// The time for which an earlier message of its lane may still be sent. A copy that goes through
+    /// a friend or in a bundle counts only its predecessor.
     pub(crate) wait: Duration,
 }
 

@@ -16,6 +16,7 @@ use crate::inbox::hash;
 use crate::message::Message;
 use crate::outbox::HELD;
 use crate::people::{Sender, Who};
+use crate::roster::creator_in;
 
 /// The bytes that a held message may have besides the longest text.
 const MAX_OVERHEAD: usize = 2_048;
@@ -34,8 +35,9 @@ impl Chat {
         let me = self.roster.me();
         // A creator's list is never out of date, and its own messages follow its invitation.
         let is_early = match self.roster.groups().get(id) {
+            Some(group) if group.is_namesake_in(message) => group.is_successor_in(message),
             Some(group) => group.creator != me && !group.admits(&sender.who, message),
-            None => super::creator_in(message).is_none_or(|it| it != me && it != sender.who),
+            None => creator_in(message).is_none_or(|it| it != me && it != sender.who),
         };
         let until = cx.now() + cx.config().patience;
         let limit = match sender.who.is_ours() {
@@ -65,7 +67,7 @@ impl Chat {
         };
         let is_admitted = |author: &Who, message: &Message| {
             message.get("GROUP_ID") == Some(id)
-                && !group.is_namesake_in(message, super::creator_in(message).as_ref())
+                && !group.is_namesake_in(message)
                 && group.admits(author, message)
                 && !self.roster.is_blocked(author)
         };

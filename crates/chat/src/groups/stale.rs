@@ -40,7 +40,10 @@ impl Chat {
 
     /// Fails the messages and changes of the group `id` that wait for `who`.
     pub(super) fn cancel_group_messages(&mut self, id: &str, who: &Who, cx: &mut Cx<'_, Self>) {
-        for number in Vec::from_iter(self.outbox.of_group(id, who).map(|it| it.0)) {
+        let group = self.roster.groups().get(id);
+        let pending = self.outbox.of_group(id, who);
+        let ours = pending.filter(|(_, draft)| group.is_some_and(|it| !it.is_namesake_in(draft)));
+        for number in Vec::from_iter(ours.map(|it| it.0)) {
             self.finish_delivery(number, who, Delivery::Failed, cx);
         }
         self.send_next(who, cx);
@@ -69,7 +72,7 @@ impl Chat {
 
     /// Takes `who` out of the group `id` after it has declined, unless it is invited once more.
     pub(crate) fn on_invitation_declined(&mut self, id: &str, who: &Who, cx: &mut Cx<'_, Self>) {
-        let is_invited = (self.outbox.of_group(id, who)).any(|it| it.1 == Kind::GroupCreate);
+        let is_invited = (self.outbox.of_group(id, who)).any(|it| it.1.kind == Kind::GroupCreate);
         let group = self.roster.groups().get(id).cloned();
         if let Some(mut group) = group.filter(|it| it.creator == self.roster.me())
             && !is_invited

@@ -46,6 +46,16 @@ pub(crate) fn digest(author: &Who, id: &str, text: &str) -> String {
     format!("{hash:0DIGEST_LEN$x}")
 }
 
+/// Returns the creator that a message names. Two creators may have chosen the same group id.
+pub(crate) fn creator_in(message: &Message) -> Option<Who> {
+    message.get("CREATOR").and_then(Who::parse)
+}
+
+/// Returns the [`Group::founded`] that a message states.
+pub(crate) fn founded_in(message: &Message) -> u64 {
+    message.lines.number(FOUNDED).unwrap_or_default()
+}
+
 /// Returns the storage key of a group.
 fn storage_key(id: &str) -> u64 {
     Key::of(id.as_bytes()).high()
@@ -68,11 +78,33 @@ impl Group {
         }
     }
 
-    /// Returns whether `message` is for another group of this name. `creator` is the one it names.
-    pub(crate) fn is_namesake_in(&self, message: &Message, creator: Option<&Who>) -> bool {
-        let founded = message.lines.number(FOUNDED).unwrap_or_default();
-        creator.is_some_and(|it| *it != self.creator)
-            || founded != self.founded && founded.min(self.founded) != 0
+    /// Returns whether `message` is for another group of this name.
+    pub(crate) fn is_namesake_in(&self, message: &Message) -> bool {
+        creator_in(message).is_some_and(|it| it != self.creator)
+            || match (self.founded, founded_in(message)) {
+                (_, 0) => false,
+                // The creator of a group without a timestamp states one only for a later group.
+                (0, _) => !self.has(&self.creator),
+                (own, other) => own != other,
+            }
+    }
+
+    /// Returns whether `message` is for a group that the same creator has made after this one.
+    pub(crate) fn is_successor_in(&self, message: &Message) -> bool {
+        creator_in(message).as_ref() == Some(&self.creator) && founded_in(message) > self.founded
+    }
+
+    /// Returns whether an `invitation` may replace this group: it is to the same group, or to a
+    /// later one in which none of the members is missing.
+    pub(crate) fn yields_to(
+        &self,
+        from: &Who,
+        invitation: &Message,
+        members: &BTreeSet<Who>,
+    ) -> bool {
+        let is_kept = |who: &Who| who == from || members.contains(who);
+        *from == self.creator
+            && (!self.is_namesake_in(invitation) || self.members.iter().all(is_kept))
     }
 
     /// Returns whether `author` is a member, or wrote `message` as a member.

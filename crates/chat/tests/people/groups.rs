@@ -156,14 +156,19 @@ fn a_creator_who_has_left_cannot_replace_the_group_by_a_new_one() {
 }
 
 #[test]
-fn a_creator_may_replace_a_group_that_has_no_one_else() {
+fn a_creator_may_replace_a_group_by_one_that_lacks_none_of_its_members() {
     let mut sim = world(5, 2, 0.0, 0.0);
     run(&mut sim, 2);
-    for command in [invite(&["bob"]), remove(None), invite(&["bob"]), say("new")] {
-        execute(&mut sim, 0, command);
-    }
+    execute(&mut sim, 0, invite(&["bob", "carol"]));
     run(&mut sim, 2);
-    assert_eq!(receivers(&sim, "new"), [1]);
+    // Dave's message overtakes bob's invitation.
+    separate(&mut sim, 0, 1, 20);
+    execute(&mut sim, 0, remove(None));
+    execute(&mut sim, 0, invite(&["bob", "carol", "dave"]));
+    run(&mut sim, 2);
+    execute(&mut sim, 3, say("new"));
+    run(&mut sim, 120);
+    assert_eq!(receivers(&sim, "new"), [0, 1, 2]);
 }
 
 #[test]

@@ -41,12 +41,15 @@ impl Mail {
     }
 
     pub(super) fn is_forward(&self, content: Content) -> bool {
-        let Content::Draft(number) = content else {
-            return false;
-        };
-        self.outbox
-            .get(number)
-            .is_some_and(|draft| draft.kind == Kind::Forward)
+        self.kind_of(content) == Some(Kind::Forward)
+    }
+
+    /// Returns the kind of a message in flight. `None`: it is a call.
+    pub(super) fn kind_of(&self, content: Content) -> Option<Kind> {
+        match content {
+            Content::Draft(number) => Some(self.outbox.get(number)?.kind),
+            Content::Call => None,
+        }
     }
 
     /// Handles an envelope from a peer that is not a contact. Only forwarded messages are accepted.

@@ -154,8 +154,10 @@ impl Mail {
     fn continue_retries(&mut self, friend: PublicKey, cx: &mut Cx<'_, Self>) {
         if self.free_hold_slots(friend) == MAX_PENDING_HOLDS {
             for peer in self.hold_progress.take_retried(friend) {
-                for queue_key in self.take_refused(friend, peer) {
-                    self.request_hold(friend, peer, queue_key, cx);
+                if self.friends_for(peer, cx).contains(&friend) {
+                    for queue_key in self.take_refused(friend, peer) {
+                        self.request_hold(friend, peer, queue_key, cx);
+                    }
                 }
             }
         }

@@ -69,7 +69,7 @@ pub(super) struct Stored {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Ordinal {
     pub(super) position: u64,
-    /// The time by which all earlier messages have expired.
+    /// The time after which it no longer waits for earlier messages, because they have expired.
     pub(super) deadline: Time,
     /// Whether it came by a private path.
     pub(super) is_private: bool,

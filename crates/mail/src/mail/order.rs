@@ -1,4 +1,4 @@
-//! Message ordering: a gap is skipped only when nothing will fill it.
+//! Message ordering: a message waits while the gap before it may still be filled.
 //!
 //! Each message names the latest earlier message of its lane that is still open at the sender, and
 //! waits in the inbox until that has been delivered. The predecessor may never come: it may expire,

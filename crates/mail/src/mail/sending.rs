@@ -524,16 +524,14 @@ impl Mail {
         }
     }
 
-    /// Requeues everything in flight, to be encrypted for the contact's new key.
-    pub(super) fn requeue_for_new_key(&mut self, peer: PublicKey) {
-        let Some(contact) = self.contacts.get_mut(peer) else {
-            return;
-        };
-        let flights = Vec::from_iter(contact.flights.iter().map(|(id, it)| (*id, it.content)));
-        for (id, _) in &flights {
-            contact.remove_flight(*id);
-        }
-        for (id, content) in flights {
+    /// Requeues the selected flights, to be encrypted again.
+    pub(super) fn requeue_flights(&mut self, peer: PublicKey, select: fn(&Self, &Flight) -> bool) {
+        let flights = (self.contacts.get(peer).into_iter()).flat_map(|it| &it.flights);
+        let selected = flights.filter(|(_, it)| select(self, it));
+        for (id, content) in Vec::from_iter(selected.map(|(id, it)| (*id, it.content))) {
+            if let Some(contact) = self.contacts.get_mut(peer) {
+                contact.remove_flight(id);
+            }
             self.put_back(peer, id, content);
         }
     }

@@ -140,7 +140,7 @@ impl Mail {
         }
         if has_new_key {
             // The old key may have expired.
-            self.requeue_for_new_key(peer);
+            self.requeue_flights(peer, |_, _| true);
             self.reset_holds(peer, cx);
         }
         if is_newer {

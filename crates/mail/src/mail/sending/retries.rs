@@ -6,7 +6,7 @@ use core::time::Duration;
 use peerglass_core::{Cx, Time};
 
 use super::operation;
-use crate::envelope::Id;
+use crate::envelope::{Id, Kind};
 use crate::flight::{Content, Flight};
 use crate::interface::Timer;
 use crate::keys::PublicKey;
@@ -215,6 +215,14 @@ impl Mail {
             next: now + contact.search_backoff,
         };
         let waiting = contact.open.len();
+        // The outage may be long, and a flight's lifetime is encrypted. For an envelope that a
+        // friend holds, the receiver derives the age from it.
+        self.requeue_flights(peer, |mail, flight| {
+            !flight.is_partly_received()
+                && mail
+                    .kind_of(flight.content)
+                    .is_some_and(|it| it != Kind::Own)
+        });
         cx.step(operation(), |step| {
             let step = step.named("silent").with("who", peer.short());
             step.with("waiting", waiting)

@@ -108,6 +108,27 @@ fn a_publication_does_not_wait_for_one_that_has_expired_at_the_friend() {
 }
 
 #[test]
+fn the_age_of_a_copy_counts_although_the_friend_has_tried_to_forward_it() {
+    let mut world = world(1);
+    let [shop, server, bob] = ["shop", "server", "bob"].map(|it| member(&mut world, it, LAN));
+    world.run_for(SECOND * 2);
+    shop.add_friend(server.card());
+    let _archive = subscribe(&mut world, &bob, durable());
+    // A LAN has no connections, so the server takes Bob for present.
+    world.crash("bob");
+    for (text, life) in [("brief", 3600), ("lasting", 86_400)] {
+        let order = Message::from(text).expires(SECOND * life);
+        world.run(shop.publish("order", order)).unwrap().unwrap();
+    }
+    world.run_for(SECOND * 60);
+    world.crash("shop");
+    world.run_for(SECOND * 7200);
+    let bob = member(&mut world, "bob", LAN);
+    let archive = subscribe(&mut world, &bob, durable());
+    assert_eq!(read_later(&mut world, &archive), ["lasting"]);
+}
+
+#[test]
 fn a_friend_that_has_room_again_gets_all_that_it_had_refused_at_once() {
     let mut star = Star::new();
     star.world.configure("hub", |config| config.held = 0);
