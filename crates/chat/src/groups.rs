@@ -33,6 +33,8 @@ use crate::user::split;
 
 /// The maximum number of a former member's messages that the removal lists.
 const MAX_LISTED: usize = 100;
+/// Marks a `GROUP_CREATE` that only corrects the list of a member, and invites no one.
+const REPEATED: &str = "REPEATED";
 
 /// Returns whether `id` is a valid group id.
 fn is_id(id: &str) -> bool {
@@ -86,7 +88,8 @@ impl Chat {
             let limit = cx.config().groups;
             return Self::refuse(format!("you are in {limit} groups already: leave one"), cx);
         }
-        let founded = known.map_or_else(|| self.next_clock(id, cx), |group| group.founded);
+        let new = || Group::new(self.roster.me(), self.next_clock(id, cx), BTreeSet::new());
+        let mut group = known.cloned().unwrap_or_else(new);
         let mut members = before.clone();
         for name in names {
             match self.roster.resolve_receiver(name, cx) {
@@ -117,9 +120,8 @@ impl Chat {
         let create = self.with_members(Message::new(Kind::GroupCreate), id, "MEMBERS", &members);
         let added_set = added.iter().cloned().collect();
         let update = self.with_members(Message::new(Kind::GroupUpdate), id, "ADD", &added_set);
-        let creator = self.roster.me();
-        self.roster
-            .set_group(id, Group::new(creator, founded, members), cx);
+        group.members = members;
+        self.roster.set_group(id, group, cx);
         self.enqueue(
             self.with_trailer(create, cx),
             What::Deed,
@@ -353,7 +355,8 @@ impl Chat {
         let is_this = |it: &Entry| (it.from.as_ref(), Some(&*it.id)) == this;
         let was_declined =
             !self.inbox.is_duplicate(sender, message) && self.history.of_group(id).any(is_this);
-        if !has_me {
+        let is_repeated = message.get(REPEATED).is_some();
+        if !has_me || is_repeated && known.is_none_or(|it| it.is_namesake_in(message)) {
             // Recorded drop reason: this peer is not a member.
             return Err("it is about a group of others");
         } else if was_declined
@@ -384,7 +387,10 @@ impl Chat {
                 self.on_members_changed(id, &before, message, cx);
             }
             let name = message.get("GROUP_NAME").unwrap_or(id);
-            let summary = format!("added you to the group {name}");
+            let summary = match is_repeated {
+                true => format!("changed who is in the group {id}"),
+                false => format!("added you to the group {name}"),
+            };
             self.add_entry_from(sender, message, What::Deed, summary, cx);
         }
         Ok(())

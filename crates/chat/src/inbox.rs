@@ -100,6 +100,10 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> Result<(), &'static str> {
         if self.roster.is_blocked(&sender.who) {
+            if self.passes_block(&sender.who, message) {
+                self.check_token(sender, message, Scope::Group, cx)?;
+                return self.on_group(sender, message, cx);
+            }
             if message.kind != Kind::Discovery {
                 self.decline(sender, message, cx);
             }

@@ -214,6 +214,7 @@ impl Chat {
     pub(crate) fn resume(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
         self.outbox.in_flight.remove(who);
         self.send_next(who, cx);
+        self.repeat_lists(who, cx);
     }
 
     /// Returns whether `who` is present on a path where chat retransmits messages itself.
@@ -511,6 +512,9 @@ impl Chat {
         self.mark(number, who, delivery, cx);
         if delivery == Delivery::Failed {
             self.end_share(number, Progress::failed("the offer was not delivered"), cx);
+            if let Some((draft, _)) = self.outbox.outgoing(number) {
+                self.note_missed(&draft.clone(), who, cx);
+            }
         }
         self.mail_outbox.cancel(number, who);
         let awaited = &mut self.outbox.awaited;

@@ -189,7 +189,7 @@ impl Chat {
         let message = message.with("ENC", "mail");
         let result = if message.kind == Kind::Ack {
             self.on_ack(peer, Some(sender.who), &message, cx)
-        } else if self.roster.is_blocked(&sender.who) {
+        } else if self.roster.is_blocked(&sender.who) && !self.passes_block(&sender.who, &message) {
             self.decline(&sender, &message, cx);
             Err("its sender is blocked")
         } else {

@@ -5,11 +5,13 @@
 //! | a recipient is no longer a member | its undelivered messages fail |
 //! | a member was added before a message | the author is told; the audience of a text never grows |
 //! | a user has declined its invitation | the creator takes that user off the list |
+//! | a member has missed a change, by a block or a long absence | the creator repeats the list |
 
 use std::collections::BTreeSet;
 
 use peerglass_core::Cx;
 
+use super::REPEATED;
 use crate::Chat;
 use crate::history::{CLOCK, Delivery, Entry, What};
 use crate::interface::Event;
@@ -85,5 +87,48 @@ impl Chat {
             )));
             self.drop_member(id, group, who, cx);
         }
+    }
+
+    /// Notes that `who` will not get `draft`, if that is this peer's change of its own group.
+    pub(crate) fn note_missed(&mut self, draft: &Message, who: &Who, cx: &mut Cx<'_, Self>) {
+        if let Some(id) = draft
+            .get("GROUP_ID")
+            .filter(|_| is_change(draft) && who.is_ours())
+            && let Some(mut group) = self.roster.groups().get(id).cloned()
+            && group.creator == self.roster.me()
+        {
+            group.outdated.insert(who.clone());
+            self.roster.set_group(id, group, cx);
+        }
+    }
+
+    /// Sends `who` the members of each group in which it has missed a change.
+    pub(crate) fn repeat_lists(&mut self, who: &Who, cx: &mut Cx<'_, Self>) {
+        let groups = self.roster.groups().iter();
+        let outdated = groups.filter(|(_, group)| group.outdated.contains(who));
+        for (id, mut group) in Vec::from_iter(outdated.map(|(id, it)| (id.clone(), it.clone()))) {
+            let list = Message::new(Kind::GroupCreate).with(REPEATED, 1);
+            let list =
+                self.with_trailer(self.with_members(list, &id, "MEMBERS", &group.members), cx);
+            group.outdated.remove(who);
+            self.roster.set_group(&id, group, cx);
+            let summary = format!("tell {} who the members are", self.roster.label(who));
+            self.enqueue(list, What::Deed, &summary, core::slice::from_ref(who), cx);
+        }
+    }
+
+    /// Returns whether a message from a blocked user is handled nevertheless. If a removal were
+    /// dropped, this peer would go on writing to the former member.
+    pub(crate) fn passes_block(&self, sender: &Who, message: &Message) -> bool {
+        let group = (message.get("GROUP_ID")).and_then(|id| self.roster.groups().get(id));
+        is_change(message) && sender.is_ours() && group.is_some_and(|it| it.creator == *sender)
+    }
+}
+
+/// Returns whether a message changes the member list of a recipient that is in the group.
+fn is_change(message: &Message) -> bool {
+    match message.kind {
+        Kind::GroupCreate => message.get(REPEATED).is_some(),
+        kind => kind == Kind::GroupUpdate,
     }
 }

@@ -28,7 +28,9 @@ impl History {
         let latest = entry.at.saturating_add(ROUNDING_SECS);
         let may_precede = |other: &&Entry| other.at <= latest || other.from == entry.from;
         let earlier = self.of_group(group).filter(may_precede);
-        self.clock_after(earlier, entry.at.saturating_mul(1_000))
+        // The other timestamps are by their authors' clocks too, not by this peer's.
+        let written = entry.stamp.parse().unwrap_or(entry.at);
+        self.clock_after(earlier, written.saturating_mul(1_000))
     }
 
     /// Returns all entries, last first. The entries of each group are sorted among the places at

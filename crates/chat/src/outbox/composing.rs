@@ -100,8 +100,11 @@ impl Chat {
         cx: &mut Cx<'_, Self>,
     ) -> u64 {
         let until = cx.now() + cx.config().patience;
-        let to = to.iter().filter(|who| !self.roster.is_blocked(who));
-        let to: Vec<Who> = to.cloned().collect();
+        let (blocked, to): (Vec<Who>, Vec<Who>) =
+            (to.iter().cloned()).partition(|who| self.roster.is_blocked(who));
+        for who in &blocked {
+            self.note_missed(&draft, who, cx);
+        }
         let entry = self.own_entry(&draft, what, text, &to, cx);
         let number = self.add_entry(entry, draft.lines.number(CLOCK), cx);
         let outgoing = Outgoing {

@@ -20,6 +20,8 @@ pub(crate) struct Group {
     pub(crate) founded: u64,
     /// All members except this peer.
     pub(crate) members: BTreeSet<Who>,
+    /// At the creator: the members who have missed a change of the list.
+    pub(crate) outdated: BTreeSet<Who>,
     /// The logical timestamp at which the creator last added members, if that is another peer.
     pub(crate) added_at: u64,
     /// The [digests](digest) of what former members wrote as members, by the creator's account.
@@ -73,6 +75,7 @@ impl Group {
             creator,
             founded,
             members,
+            outdated: BTreeSet::new(),
             added_at: 0,
             wrote: Vec::new(),
         }
@@ -138,6 +141,7 @@ impl Group {
             .with("CREATOR", &self.creator)
             .with(FOUNDED, self.founded)
             .with("MEMBERS", join(&self.members))
+            .with("OUTDATED", join(&self.outdated))
             .with("ADDED_AT", self.added_at)
             .with(WROTE, self.wrote.join(" "));
         lines.encode(Style::Spaced)
@@ -149,6 +153,8 @@ impl Group {
         let founded = lines.number(FOUNDED).unwrap_or_default();
         let creator = Who::parse(lines.get("CREATOR")?)?;
         let mut group = Self::new(creator, founded, members.collect());
+        let outdated = lines.get("OUTDATED").unwrap_or_default().split(' ');
+        group.outdated = outdated.filter_map(Who::parse).collect();
         group.added_at = lines.number("ADDED_AT").unwrap_or_default();
         group.add_digests(&lines);
         Some((lines.get("ID")?.to_owned(), group))
@@ -166,7 +172,8 @@ impl Roster {
         &self.groups
     }
 
-    pub(crate) fn set_group(&mut self, id: &str, group: Group, cx: &mut Cx<'_, Chat>) {
+    pub(crate) fn set_group(&mut self, id: &str, mut group: Group, cx: &mut Cx<'_, Chat>) {
+        group.outdated.retain(|who| group.members.contains(who));
         // Save the members, so that another peer of the same name is not mistaken for one.
         for member in &group.members {
             self.save_person(member, true, cx);

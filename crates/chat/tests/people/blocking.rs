@@ -2,7 +2,51 @@
 
 use peerglass_chat::{Chat, Command, Config, Delivery, Event};
 
+use crate::groups::{invite, remove};
 use crate::world::{Harness, NOW, dm, join};
+
+/// Returns alice, who has created a group with bob and an absent carol, and bob.
+fn tea() -> (Harness, Harness) {
+    let mut alice = Harness::at(NOW, Config::default());
+    let (mut bob, _) = join(&mut alice, Chat::new(&[5; 32], "bob"), 5);
+    join(&mut alice, Chat::new(&[6; 32], "carol"), 6);
+    let sent = alice.execute(invite(&["bob", "carol"]));
+    alice.exchange(&mut bob, sent);
+    (alice, bob)
+}
+
+fn is_alone_with_alice(bob: &mut Harness) -> bool {
+    let groups = vec![("tea".to_owned(), vec!["alice".to_owned()])];
+    bob.execute(Command::Groups).events == [Event::Groups(groups)]
+}
+
+#[test]
+fn a_blocked_creator_still_removes_a_member() {
+    let (mut alice, mut bob) = tea();
+    bob.call(|chat, cx| chat.block("alice", cx));
+    let sent = alice.execute(remove(Some("carol")));
+    alice.exchange(&mut bob, sent);
+    assert!(is_alone_with_alice(&mut bob));
+}
+
+#[test]
+fn a_member_who_has_missed_a_removal_learns_of_it_on_meeting_the_creator() {
+    for is_blocked in [false, true] {
+        let (mut alice, mut bob) = tea();
+        if is_blocked {
+            alice.call(|chat, cx| chat.block("bob", cx));
+        }
+        alice.execute(remove(Some("carol")));
+        alice.wait(8 * 24 * 3600);
+        bob.wait(8 * 24 * 3600);
+        alice.restart();
+        assert!(!is_alone_with_alice(&mut bob));
+        alice.call(|chat, cx| chat.unblock("bob", cx));
+        let sent = bob.restart();
+        bob.exchange(&mut alice, sent);
+        assert!(is_alone_with_alice(&mut bob));
+    }
+}
 
 #[test]
 fn nothing_passes_either_way_until_the_block_ends_also_after_a_restart() {

@@ -101,6 +101,34 @@ fn an_answer_follows_its_question_though_its_authors_clock_is_behind() {
 }
 
 #[test]
+fn the_readers_clock_does_not_reorder_messages_with_and_without_timestamps() {
+    let mut alice = Harness::at(NOW + 100, Config::default());
+    let mut receive = |at: u32, rest: String, second: u64| {
+        let (user, written) = (format!("u{at}@10.0.0.{at}"), NOW + second);
+        let trailer = format!("TIMESTAMP: {written}\nTOKEN: {user}|{}|group", NOW + 3_600);
+        alice.receive(
+            at,
+            &format!("{rest}\nFROM: {user}\nGROUP_ID: tea\n{trailer}\n\n"),
+        );
+    };
+    let members = "MEMBERS: alice@10.0.0.1,u6@10.0.0.6";
+    receive(5, format!("TYPE: GROUP_CREATE\n{members}"), 0);
+    let say = |text| format!("TYPE: GROUP_MESSAGE\nCONTENT: {text}");
+    receive(5, say("pizza?"), 3);
+    receive(
+        6,
+        format!("{}\nCLOCK: {}", say("yes"), (NOW + 6) * 1_000),
+        6,
+    );
+    let (with, word, most) = (None, None, 2);
+    let events = alice.execute(Command::History { with, word, most }).events;
+    let [Event::History(entries)] = &events[..] else {
+        panic!("{events:?}");
+    };
+    assert_eq!([&entries[0].text, &entries[1].text], ["pizza?", "yes"]);
+}
+
+#[test]
 fn the_messages_of_other_programs_are_held_in_order_and_within_bounds() {
     let shown_after = |secs| {
         let patience = core::time::Duration::from_secs(100);

@@ -99,8 +99,8 @@ VERBOSE                toggle the display of every datagram
 HELP                   show this list
 QUIT                   exit
 POST and DM alone prompt for their arguments. Tab completes commands, names and paths.
-Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.
-There, //TEXT sends a text that begins with a slash.";
+Commands also work as /dm, /list and so on. In a conversation, those with arguments need capitals
+or the slash, except dm. There, //TEXT sends a text that begins with a slash.";
 
 pub(super) const MESH_HELP: &str = "\
 POST TEXT              send a public message, which everyone on the mesh can read
@@ -113,8 +113,8 @@ SEARCH WORD [100]      show the latest messages that contain WORD
 HELP                   show this list
 QUIT                   exit
 POST and DM alone prompt for their arguments. Tab completes commands and names.
-Commands also work as /dm, /list and so on. In a conversation they need capitals or the slash.
-There, //TEXT sends a text that begins with a slash.";
+Commands also work as /dm, /list and so on. In a conversation, those with arguments need capitals
+or the slash, except dm. There, //TEXT sends a text that begins with a slash.";
 
 /// The first word of every command.
 pub(super) const COMMANDS: &str = "ACCEPT ACCESS BLOCK DECLINE DM FOLLOW GROUP HELP HISTORY INVITE \
