@@ -141,9 +141,15 @@ impl Mail {
     /// sender as a contact immediately.
     pub(super) fn defer(&mut self, peer: PublicKey, id: Id) {
         if let Some(contact) = self.contacts.get_mut(peer)
-            && let Some(flight) = contact.flights.get(&id).filter(|flight| !flight.is_first)
+            && let Some(flight) = contact.flights.get_mut(&id)
             && let Content::Draft(number) = flight.content
         {
+            if flight.is_first {
+                // The receiver has discarded the parts, so a probe would make it ask for them all
+                // again, and the flight would never time out.
+                flight.probe_at = None;
+                return;
+            }
             contact.remove_flight(id);
             contact.deferred.push_back((id, number));
         }

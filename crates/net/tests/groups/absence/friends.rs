@@ -143,3 +143,29 @@ fn a_friend_that_has_room_again_gets_all_that_it_had_refused_at_once() {
     let archive = star.join_with("bob", durable());
     assert_eq!(read_later(&mut star.world, &archive), orders);
 }
+
+#[test]
+fn a_friend_does_not_flood_a_member_whose_inbox_is_full() {
+    const LENGTH: usize = 50_000;
+    let mut world = world(1);
+    let [shop, server, bob] = ["shop", "server", "bob"].map(|it| member(&mut world, it, LAN));
+    world.run_for(SECOND * 2);
+    shop.add_friend(server.card());
+    let _archive = subscribe(&mut world, &bob, durable());
+    world.run(bob.close()).unwrap();
+    let orders = ["a", "b", "c"].map(|it| it.repeat(LENGTH));
+    for order in orders.clone() {
+        world.run(shop.publish("order", order)).unwrap().unwrap();
+    }
+    world.run_for(SECOND * 20);
+    world.crash("shop");
+    let bob = member(&mut world, "bob", LAN);
+    world.configure("bob", |config| config.room = LENGTH * 5 / 2);
+    let packets = world.capture();
+    world.run_for(SECOND * 3);
+    let bytes: usize = packets.take().iter().map(|it| it.bytes.len()).sum();
+    assert!(bytes < 8 * LENGTH, "{bytes}");
+    let archive = subscribe(&mut world, &bob, durable());
+    let taken = [0; 2].map(|_| read_later(&mut world, &archive));
+    assert_eq!(taken.concat(), orders);
+}
