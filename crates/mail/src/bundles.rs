@@ -31,6 +31,7 @@ use crate::envelope::{Envelope, Item, Kind};
 use crate::interface::State;
 use crate::keys::PublicKey;
 use crate::mail::Mail;
+use crate::mail::order::Way;
 use crate::mail::receiving::Origin;
 use crate::seal::{OpenError, seal_in};
 
@@ -181,7 +182,13 @@ impl Bundles {
             }
             // Once one is left out, so are those after it, to keep their order.
             let is_next = exported.remaining == 0 && numbers.len() < MAX_MESSAGES;
-            let message = is_next.then(|| encode(Vec::from_iter(mail.message_item(queue_key, cx))));
+            let message = is_next.then(|| {
+                encode(Vec::from_iter(mail.message_item(
+                    queue_key,
+                    Way::Bundle,
+                    cx,
+                )))
+            });
             if let Some(message) = message.filter(|it| text.len() + it.len() <= MAX_CONTENT) {
                 text.extend(message);
                 numbers.push(queue_key.1);

@@ -178,13 +178,27 @@ impl Channel {
 }
 
 /// A message's position in its sender's order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Order {
     /// Higher for a later message, and never zero.
     pub(crate) position: u64,
-    /// The time for which an earlier message of its lane may still be sent. A copy that goes through
-    /// a friend or in a bundle counts only its predecessor.
+    /// The time for which an earlier message of its lane may still be sent.
     pub(crate) wait: Duration,
+    /// The earlier messages that outlive its predecessor, each longer than the one before.
+    pub(crate) fallbacks: Vec<Fallback>,
+}
+
+/// The message to wait for instead of a predecessor that has expired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Fallback {
+    /// The time until that expiry. In an inbox, it counts from the start of the calendar.
+    pub(crate) from: Duration,
+    pub(crate) id: Id,
+}
+
+impl Fallback {
+    /// The most that a message has. Without the others, its receiver only waits longer.
+    pub(crate) const MAX: usize = 8;
 }
 
 /// An item in an envelope.

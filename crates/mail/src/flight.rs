@@ -99,6 +99,8 @@ pub(crate) struct Flight {
     pub(crate) due: Time,
     /// Whether it was sent only once, so that its acknowledgement is a valid RTT sample.
     pub(crate) is_first: bool,
+    /// Whether all its units have once arrived without an acknowledgement.
+    was_unacknowledged: bool,
 }
 
 /// A burst of frames that are sent together.
@@ -158,6 +160,7 @@ impl Flight {
             hedge: None,
             due: Time::MAX,
             is_first: true,
+            was_unacknowledged: false,
         }
     }
 
@@ -172,6 +175,12 @@ impl Flight {
     /// Returns whether the receiver has confirmed some units, but not all.
     pub(crate) fn is_partly_received(&self) -> bool {
         (1..self.len().div_ceil(UNIT)).contains(&self.missing.len())
+    }
+
+    /// Returns whether all units have arrived more than once, and the receiver still does not answer,
+    /// as when this peer is not its contact.
+    pub(crate) fn is_ignored(&self) -> bool {
+        self.was_unacknowledged && self.missing.is_empty()
     }
 
     pub(crate) fn has_unsent(&self) -> bool {
@@ -282,12 +291,15 @@ impl Flight {
         };
         // A suspended flight has no path to probe until it is scheduled again.
         self.probe_at = (!self.is_suspended()).then(|| now + rest.max(rtt * 2).max(GRACE));
-        if self.missing.is_empty() && self.content == Content::Call && !self.is_suspended() {
-            // The receiver may have restarted, so re-encrypt the call now: a request must carry its
-            // current age.
-            (self.probe_at, self.due) = (None, now);
-        } else if self.missing.is_empty() && !self.is_suspended() {
-            self.restart(from);
+        if self.missing.is_empty() && !self.is_suspended() {
+            // The receiver may have restarted. A call is then encrypted again, because a request
+            // must carry its current age.
+            if self.content == Content::Call || self.is_ignored() {
+                (self.probe_at, self.due) = (None, now);
+            } else {
+                self.was_unacknowledged = true;
+                self.restart(from);
+            }
         }
         Some((confirmed * UNIT, took))
     }

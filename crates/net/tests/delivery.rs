@@ -4,4 +4,5 @@ mod back_pressure;
 mod broadcasts;
 mod priorities;
 mod redelivery;
+mod strangers;
 mod waiting;

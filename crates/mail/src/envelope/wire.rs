@@ -7,7 +7,7 @@ use peerglass_core::wire::{
     FieldReader, WireError, bytes_field_len, put_bytes_field, put_varint, put_varint_field,
 };
 
-use super::{Channel, Envelope, Failure, Id, Item, Kind, Order, Refusal};
+use super::{Channel, Envelope, Failure, Fallback, Id, Item, Kind, Order, Refusal};
 use crate::card::Card;
 use crate::frame::slice_or_copy;
 use crate::headers::Headers;
@@ -100,6 +100,9 @@ fn put_head<'a>(out: &mut Vec<u8>, item: &'a Item) -> Option<&'a [u8]> {
             if let Some(order) = order {
                 put_varint_field(out, 11, order.position);
                 put_varint_field(out, 12, millis(order.wait));
+                for fallback in &order.fallbacks {
+                    put_bytes_field(out, 13, &fallback.encode());
+                }
             }
             if let Some(to) = to {
                 put_bytes_field(out, 6, &to.to_bytes());
@@ -170,6 +173,22 @@ fn put_head<'a>(out: &mut Vec<u8>, item: &'a Item) -> Option<&'a [u8]> {
     None
 }
 
+impl Fallback {
+    /// Returns the id, and the time in milliseconds.
+    pub(crate) fn encode(self) -> Vec<u8> {
+        [&self.id.0[..], &millis(self.from).to_be_bytes()].concat()
+    }
+
+    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, WireError> {
+        let parts = bytes.split_last_chunk();
+        let (id, from) = parts.ok_or(WireError::Invalid("a fallback has no time"))?;
+        Ok(Self {
+            from: Duration::from_millis(u64::from_be_bytes(*from)),
+            id: Id::read(id)?,
+        })
+    }
+}
+
 /// The union of the fields of all item types.
 #[derive(Default)]
 struct ItemFields<'a> {
@@ -187,6 +206,7 @@ struct ItemFields<'a> {
     headers: Headers,
     position: u64,
     wait: Duration,
+    fallbacks: Vec<Fallback>,
 }
 
 /// Reads the item in `bytes`, a part of `text`. `None`: a kind that this version does not know.
@@ -210,6 +230,9 @@ fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
             10 => read.headers = Headers::read(value.bytes()?)?,
             11 => read.position = value.varint()?,
             12 => read.wait = Duration::from_millis(value.varint()?),
+            13 if read.fallbacks.len() < Fallback::MAX => {
+                read.fallbacks.push(Fallback::decode(value.bytes()?)?);
+            }
             _ => {}
         }
     }
@@ -225,7 +248,11 @@ fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
             kind: Kind::from_number(read.number)?,
             left: read.left,
             after: read.other,
-            order: (position > 0).then_some(Order { position, wait }),
+            order: (position > 0).then_some(Order {
+                position,
+                wait,
+                fallbacks: read.fallbacks,
+            }),
             to: read.to,
             topic: topic(),
             body: body(),
@@ -308,6 +335,7 @@ mod tests {
             order: after.map(|_| Order {
                 position: 7,
                 wait: left,
+                fallbacks: vec![Fallback { from: left, id }],
             }),
             to,
             topic: topic.clone(),

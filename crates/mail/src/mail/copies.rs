@@ -163,6 +163,7 @@ impl Mail {
             until: self.date(cx) + cx.config().life_of(draft.life),
             after: None,
             ordinal: None,
+            fallbacks: Vec::new(),
             topic: draft.topic,
             body: draft.body.into(),
             headers,

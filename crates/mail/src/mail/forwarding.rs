@@ -210,7 +210,10 @@ impl Mail {
             } = item
             {
                 let age = (*life).min(config.longest_life).saturating_sub(left);
-                order.wait = order.wait.saturating_sub(age);
+                let times = order.fallbacks.iter_mut().map(|it| &mut it.from);
+                for time in times.chain([&mut order.wait]) {
+                    *time = time.saturating_sub(age);
+                }
             }
         }
         Ok((origin, envelope))

@@ -30,6 +30,7 @@ use peerglass_core::Cx;
 pub(super) use self::progress::Progress;
 use super::Mail;
 use super::contacts::ContactState;
+use super::order::Way;
 use crate::envelope::{Id, Item, Kind, Refusal};
 use crate::flight::LARGE;
 use crate::interface::State;
@@ -222,7 +223,8 @@ impl Mail {
         queue_key: QueueKey,
         cx: &mut Cx<'_, Self>,
     ) {
-        if let Some(message @ Item::Message { id, left, .. }) = self.message_item(queue_key, cx)
+        if let Some(message @ Item::Message { id, left, .. }) =
+            self.message_item(queue_key, Way::Friend, cx)
             && let Some(draft) = self.outbox.get(queue_key.1)
         {
             let request = self.hold_request_id(friend, draft);

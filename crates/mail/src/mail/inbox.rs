@@ -22,7 +22,7 @@ use peerglass_core::{Cx, Time};
 use super::Mail;
 use super::seen::{Change, Seen};
 use super::upcalls::Upcalls;
-use crate::envelope::Id;
+use crate::envelope::{Fallback, Id};
 use crate::flight::LARGE;
 use crate::headers::{Headers, Lane};
 use crate::interface::{Event, Letter, Timer};
@@ -59,6 +59,7 @@ pub(super) struct Stored {
     /// The id of the predecessor, which is to be delivered first.
     pub(super) after: Option<Id>,
     pub(super) ordinal: Option<Ordinal>,
+    pub(super) fallbacks: Vec<Fallback>,
     pub(super) topic: String,
     pub(super) body: Body,
     pub(super) headers: Headers,
@@ -69,7 +70,7 @@ pub(super) struct Stored {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Ordinal {
     pub(super) position: u64,
-    /// The time after which it no longer waits for earlier messages, because they have expired.
+    /// The time by which all earlier messages have expired.
     pub(super) deadline: Time,
     /// Whether it came by a private path.
     pub(super) is_private: bool,
@@ -318,6 +319,25 @@ impl Inbox {
         }
     }
 
+    /// Lets a message whose predecessor has expired wait for the nearest one that has not.
+    pub(super) fn fall_back(
+        &mut self,
+        number: u64,
+        date: Time,
+        upcalls: &mut Upcalls,
+        cx: &mut Cx<'_, Mail>,
+    ) {
+        let is_due = |it: &mut Fallback| Time::ZERO + it.from <= date;
+        if let Some((stored, Stage::Waiting)) = self.messages.get_mut(&number)
+            && let Some(fallback) = stored.fallbacks.extract_if(.., is_due).last()
+            && let Some(expired) = stored.after.replace(fallback.id)
+        {
+            self.followers.remove(&(stored.from, expired, number));
+            cx.save((Self::ROW, number), stored.save());
+            self.deliver_in_order(number, upcalls, cx);
+        }
+    }
+
     /// Delivers a message without waiting any longer for missing predecessors: first the earlier
     /// messages of its stream, then the message itself, then those that waited for it.
     pub(super) fn release(&mut self, number: u64, upcalls: &mut Upcalls, cx: &mut Cx<'_, Mail>) {
@@ -390,6 +410,7 @@ impl Inbox {
         for (number, (stored, stage)) in &mut self.messages {
             if let (Some(ordinal), Stage::Waiting) = (&mut stored.ordinal, stage) {
                 ordinal.deadline += delay;
+                stored.fallbacks.iter_mut().for_each(|it| it.from += delay);
                 cx.save((Self::ROW, *number), stored.save());
             }
         }
@@ -462,6 +483,9 @@ impl Stored {
         if let Some(topic) = &self.headers.original_topic {
             put_bytes_field(&mut out, 13, topic.as_bytes());
         }
+        for fallback in &self.fallbacks {
+            put_bytes_field(&mut out, 14, &fallback.encode());
+        }
         out
     }
 
@@ -475,6 +499,7 @@ impl Stored {
         let mut fields = FieldReader::new(row);
         let mut headers = Headers::default();
         let mut ordinal = Ordinal::default();
+        let mut fallbacks = Vec::new();
         while let Some((field, value)) = fields.next()? {
             match field {
                 1 => from = value.bytes()?.try_into().ok().map(PublicKey::from_bytes),
@@ -489,6 +514,7 @@ impl Stored {
                 10 => ordinal.is_private = value.varint()? != 0,
                 12 => headers.rejections = value.varint()?.try_into().unwrap_or(u32::MAX),
                 13 => headers.original_topic = Some(String::from_utf8_lossy(value.bytes()?).into()),
+                14 => fallbacks.push(Fallback::decode(value.bytes()?)?),
                 _ => {}
             }
         }
@@ -498,6 +524,7 @@ impl Stored {
             until,
             after,
             ordinal: (ordinal.position > 0).then_some(ordinal),
+            fallbacks,
             topic: topic.to_owned(),
             body: body.ok_or(WireError::Invalid("no body"))?,
             headers,
@@ -517,6 +544,10 @@ mod tests {
             id: Id([2; 16]),
             until: Time::from_secs(60),
             after: None,
+            fallbacks: vec![Fallback {
+                from: Duration::from_secs(5),
+                id: Id([9; 16]),
+            }],
             ordinal: Some(Ordinal {
                 position: 7,
                 deadline: Time::from_secs(30),

@@ -1,4 +1,4 @@
-//! Message ordering: a message waits while the gap before it may still be filled.
+//! Message ordering: a gap is skipped only when nothing will fill it.
 //!
 //! Each message names the latest earlier message of its lane that is still open at the sender, and
 //! waits in the inbox until that has been delivered. The predecessor may never come: it may expire,
@@ -9,7 +9,8 @@
 //! |---|---|
 //! | a later message of the lane has nothing to wait for | further traffic |
 //! | the sender answers [`Item::Gap`] with [`Item::Skip`] | a live path |
-//! | all earlier messages have expired; through a friend or in a bundle, the predecessor has | nothing |
+//! | all earlier messages have expired | nothing |
+//! | the predecessor has expired, and the [`Fallback`] that outlives it is delivered | nothing |
 //!
 //! A message that no current path may carry, because it is private or a gateway blocks its topic,
 //! does not count as being sent. Senders up to 0.1.1 state no [`Order`], and their messages wait
@@ -21,15 +22,31 @@ use super::Mail;
 use super::contacts::ContactState;
 use super::receiving::Origin;
 use crate::card::Card;
-use crate::envelope::{Id, Item, Kind, Order};
+use crate::envelope::{Fallback, Id, Item, Kind, Order};
 use crate::headers::{Lane, Priority};
 use crate::keys::PublicKey;
 use crate::outbox::{Draft, QueueKey};
 use crate::paths::Constraints;
 
-/// The number of predecessors whose expiry is looked up for a message. An upper bound stands in for
-/// the others, so that sending a long queue takes linear time.
-const MAX_INSPECTED: usize = 64;
+/// The way by which a copy of a message travels.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Way {
+    Direct,
+    Friend,
+    Bundle,
+}
+
+impl Way {
+    /// Returns the number of predecessors whose expiry is looked up. An upper bound stands in for
+    /// the others, so that a long queue takes linear time. A friend's copy is looked at more
+    /// closely, because its receiver may be unable to ask the sender about a gap.
+    const fn max_inspected(self) -> usize {
+        match self {
+            Self::Direct | Self::Bundle => 64,
+            Self::Friend => 1_024,
+        }
+    }
+}
 
 impl ContactState {
     /// Returns the position of a new message. The edition of this peer's card grows with each start
@@ -42,13 +59,12 @@ impl ContactState {
 }
 
 impl Mail {
-    /// Returns the predecessor and the order that are sent with `draft`. A copy that `is_indirect`
-    /// goes through a friend or in a bundle.
+    /// Returns the predecessor and the order that are sent with `draft`.
     pub(super) fn order_of(
         &self,
         draft: &Draft,
         queue_key: QueueKey,
-        is_indirect: bool,
+        way: Way,
         date: Time,
         cx: &Cx<'_, Self>,
     ) -> (Option<Id>, Option<Order>) {
@@ -65,21 +81,29 @@ impl Mail {
             .open_before(draft.to, queue_key)
             .rev()
             .map(|entry| entry.1)
-            .filter(|it| !is_indirect || it.may_go_indirectly() && is_sent(it))
+            .filter(|it| way == Way::Direct || it.may_go_indirectly() && is_sent(it))
             .peekable();
         let after = earlier.peek().map(|before| before.id);
-        let mut ends = earlier.filter(is_sent).map(|it| it.until);
-        let end = if is_indirect {
-            // The receiver cannot ask the sender about a gap, so a predecessor that has expired
-            // would block it for the life of messages that it has long had.
-            ends.next()
-        } else {
-            let nearest = ends.by_ref().take(MAX_INSPECTED).max();
-            nearest.max(ends.next().and(self.outbox.last_expiry()))
+        let mut sent = earlier.filter(is_sent);
+        let mut end = None;
+        let mut fallbacks = Vec::new();
+        for before in sent.by_ref().take(way.max_inspected()) {
+            if end < Some(before.until)
+                && let Some(expiry) = end.replace(before.until)
+                && way == Way::Friend
+                && fallbacks.len() < Fallback::MAX
+            {
+                let (from, id) = (expiry.since(date), before.id);
+                fallbacks.push(Fallback { from, id });
+            }
+        }
+        let end = end.max(sent.next().and(self.outbox.last_expiry()));
+        let order = Order {
+            position: draft.position,
+            wait: end.unwrap_or(date).since(date),
+            fallbacks,
         };
-        let position = draft.position;
-        let wait = end.unwrap_or(date).since(date);
-        (after, (position > 0).then_some(Order { position, wait }))
+        (after, (draft.position > 0).then_some(order))
     }
 
     /// Returns the application's open messages for `peer` that precede `queue_key` in its lane.
@@ -130,7 +154,7 @@ impl Mail {
             return contact.is_some_and(|it| it.paths.has_private(cx.now(), cx.config()));
         }
         let excluded = self
-            .message_header(queue_key, false, cx)
+            .message_header(queue_key, Way::Direct, cx)
             .map_or(0, |item| self.excluded_paths(peer, &item));
         let constraints = Constraints {
             excluded,
@@ -160,6 +184,7 @@ impl Mail {
     /// Skips the gap before a waiting message if its deadline has passed, or queries the sender.
     pub(super) fn check_gap(&mut self, number: u64, cx: &mut Cx<'_, Self>) {
         let date = self.date(cx);
+        self.inbox.fall_back(number, date, &mut self.upcalls, cx);
         let Some(message) = self.inbox.waiting(number) else {
             return;
         };

@@ -12,7 +12,7 @@
 
 use core::time::Duration;
 
-use peerglass_core::Cx;
+use peerglass_core::{Cx, Time};
 
 use super::Mail;
 use super::control::Control;
@@ -387,11 +387,15 @@ impl Mail {
             Kind::Own => {
                 let date = self.date(cx);
                 let config = cx.config();
-                let ordinal = order.map(|order| Ordinal {
+                let ordinal = order.as_ref().map(|order| Ordinal {
                     position: order.position,
                     deadline: date + order.wait.min(config.longest_life).max(config.patience),
                     is_private: origin.path.is_some_and(|path| config.is_private(path)),
                 });
+                let mut fallbacks = order.map(|it| it.fallbacks).unwrap_or_default();
+                for fallback in &mut fallbacks {
+                    fallback.from = (date + fallback.from).since(Time::ZERO);
+                }
                 let message = Stored {
                     from: peer,
                     id,
@@ -399,6 +403,7 @@ impl Mail {
                     until: date + left,
                     after,
                     ordinal,
+                    fallbacks,
                     topic,
                     body: body.into(),
                     headers,

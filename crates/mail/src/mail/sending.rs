@@ -31,6 +31,7 @@ use peerglass_core::{Cx, Operation};
 use super::Mail;
 use super::contacts::{ContactState, Liveness};
 use super::holding::Backoff;
+use super::order::Way;
 use super::routed::with_peer;
 use crate::config::Config;
 use crate::envelope::{Envelope, Id, Item, Kind, Refusal};
@@ -173,7 +174,7 @@ impl Mail {
         let first = heads.find(has_credit);
         let queue_key = first.or_else(|| self.next_for_spare_slot(peer))?;
         self.contacts.get_mut(peer)?.due.remove(&queue_key);
-        let item = self.message_header(queue_key, false, cx)?;
+        let item = self.message_header(queue_key, Way::Direct, cx)?;
         let draft = self.outbox.get(queue_key.1)?;
         let constraints = Constraints {
             bytes: draft.body.len(),
@@ -184,8 +185,13 @@ impl Mail {
     }
 
     /// Returns a waiting message as it goes to a friend or into a bundle.
-    pub(crate) fn message_item(&mut self, queue_key: QueueKey, cx: &Cx<'_, Self>) -> Option<Item> {
-        let mut item = self.message_header(queue_key, true, cx)?;
+    pub(crate) fn message_item(
+        &mut self,
+        queue_key: QueueKey,
+        way: Way,
+        cx: &Cx<'_, Self>,
+    ) -> Option<Item> {
+        let mut item = self.message_header(queue_key, way, cx)?;
         self.load_body(queue_key.1, &mut item);
         Some(item)
     }
@@ -197,16 +203,16 @@ impl Mail {
     }
 
     /// Returns a waiting message without its body, which may be on disk and is not needed to choose
-    /// a path. See [`Self::order_of`] for `is_indirect`.
+    /// a path.
     pub(super) fn message_header(
         &mut self,
         queue_key: QueueKey,
-        is_indirect: bool,
+        way: Way,
         cx: &Cx<'_, Self>,
     ) -> Option<Item> {
         let date = self.date(cx);
         let draft = self.outbox.get(queue_key.1)?;
-        let (after, order) = self.order_of(draft, queue_key, is_indirect, date, cx);
+        let (after, order) = self.order_of(draft, queue_key, way, date, cx);
         let relayed_for = draft.relayed_for.filter(|_| draft.kind == Kind::Hold);
         Some(Item::Message {
             id: draft.id,

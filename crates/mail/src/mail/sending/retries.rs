@@ -200,7 +200,9 @@ impl Mail {
             })
             .max();
         let timeout = timeout.unwrap_or_default() * SILENT_TIMEOUT_FACTOR;
-        if contact.unanswered.is_none_or(|since| now < since + timeout) {
+        // Each `GOT` renews `unanswered`, also from a receiver that then discards the envelope.
+        let is_ignored = contact.flights.values().any(Flight::is_ignored);
+        if !is_ignored && contact.unanswered.is_none_or(|since| now < since + timeout) {
             return false;
         }
         if contact.flights.values().any(|flight| !flight.is_private) {
