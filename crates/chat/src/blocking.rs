@@ -3,6 +3,8 @@
 //! A blocked peer never counts as present, which keeps it out of posts, unicast announcements and
 //! relaying. Its signed messages are declined, so that it does not keep them for a later attempt.
 //! The block applies to a key, or to the user id of a program that does not sign.
+//!
+//! The exception is a blocked creator's change of a group's members (`groups/stale.rs`).
 
 use peerglass_core::Cx;
 

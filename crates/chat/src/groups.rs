@@ -33,7 +33,7 @@ use crate::user::split;
 
 /// The maximum number of a former member's messages that the removal lists.
 const MAX_LISTED: usize = 100;
-/// Marks a `GROUP_CREATE` that only corrects the list of a member, and invites no one.
+/// Marks a `GROUP_UPDATE` whose additions are the whole list. Other programs only add them.
 const REPEATED: &str = "REPEATED";
 
 /// Returns whether `id` is a valid group id.
@@ -355,8 +355,7 @@ impl Chat {
         let is_this = |it: &Entry| (it.from.as_ref(), Some(&*it.id)) == this;
         let was_declined =
             !self.inbox.is_duplicate(sender, message) && self.history.of_group(id).any(is_this);
-        let is_repeated = message.get(REPEATED).is_some();
-        if !has_me || is_repeated && known.is_none_or(|it| it.is_namesake_in(message)) {
+        if !has_me {
             // Recorded drop reason: this peer is not a member.
             return Err("it is about a group of others");
         } else if was_declined
@@ -387,10 +386,7 @@ impl Chat {
                 self.on_members_changed(id, &before, message, cx);
             }
             let name = message.get("GROUP_NAME").unwrap_or(id);
-            let summary = match is_repeated {
-                true => format!("changed who is in the group {id}"),
-                false => format!("added you to the group {name}"),
-            };
+            let summary = format!("added you to the group {name}");
             self.add_entry_from(sender, message, What::Deed, summary, cx);
         }
         Ok(())
@@ -429,6 +425,9 @@ impl Chat {
         }
         let before = group.members.clone();
         let me = self.roster.me();
+        if group.creator == sender.who && message.get(REPEATED).is_some() {
+            group.members.retain(|who| *who == sender.who);
+        }
         group
             .members
             .extend(added.into_iter().filter(|who| *who != me));

@@ -178,7 +178,7 @@ impl Chat {
             return;
         };
         let sender = Sender {
-            who,
+            who: who.clone(),
             user: person.user.clone(),
             from: peer,
             relay: None,
@@ -197,6 +197,9 @@ impl Chat {
         };
         if let Err(why) = result {
             Self::trace_drop(peer, message.kind, why, cx);
+        }
+        if !self.roster.is_blocked(&who) {
+            self.repeat_lists(&who, cx);
         }
     }
 

@@ -91,9 +91,13 @@ impl Chat {
 
     /// Notes that `who` will not get `draft`, if that is this peer's change of its own group.
     pub(crate) fn note_missed(&mut self, draft: &Message, who: &Who, cx: &mut Cx<'_, Self>) {
-        if let Some(id) = draft
-            .get("GROUP_ID")
-            .filter(|_| is_change(draft) && who.is_ours())
+        // A member who refuses the repeated list would get it again at every meeting.
+        let is_refused =
+            draft.get(REPEATED).is_some() && self.roster.people().present(who).is_some();
+        if draft.kind == Kind::GroupUpdate
+            && who.is_ours()
+            && !is_refused
+            && let Some(id) = draft.get("GROUP_ID")
             && let Some(mut group) = self.roster.groups().get(id).cloned()
             && group.creator == self.roster.me()
         {
@@ -107,9 +111,8 @@ impl Chat {
         let groups = self.roster.groups().iter();
         let outdated = groups.filter(|(_, group)| group.outdated.contains(who));
         for (id, mut group) in Vec::from_iter(outdated.map(|(id, it)| (id.clone(), it.clone()))) {
-            let list = Message::new(Kind::GroupCreate).with(REPEATED, 1);
-            let list =
-                self.with_trailer(self.with_members(list, &id, "MEMBERS", &group.members), cx);
+            let list = Message::new(Kind::GroupUpdate).with(REPEATED, 1);
+            let list = self.with_trailer(self.with_members(list, &id, "ADD", &group.members), cx);
             group.outdated.remove(who);
             self.roster.set_group(&id, group, cx);
             let summary = format!("tell {} who the members are", self.roster.label(who));
@@ -121,14 +124,8 @@ impl Chat {
     /// dropped, this peer would go on writing to the former member.
     pub(crate) fn passes_block(&self, sender: &Who, message: &Message) -> bool {
         let group = (message.get("GROUP_ID")).and_then(|id| self.roster.groups().get(id));
-        is_change(message) && sender.is_ours() && group.is_some_and(|it| it.creator == *sender)
-    }
-}
-
-/// Returns whether a message changes the member list of a recipient that is in the group.
-fn is_change(message: &Message) -> bool {
-    match message.kind {
-        Kind::GroupCreate => message.get(REPEATED).is_some(),
-        kind => kind == Kind::GroupUpdate,
+        message.kind == Kind::GroupUpdate
+            && sender.is_ours()
+            && group.is_some_and(|it| it.creator == *sender)
     }
 }

@@ -16,6 +16,8 @@ use super::{Entry, History};
 pub(crate) const CLOCK: &str = "CLOCK";
 /// The error of [`Entry::at`], which is computed from times in whole seconds.
 const ROUNDING_SECS: u64 = 1;
+/// An author's time is ignored beyond this error, because all later timestamps would inherit it.
+const MAX_SKEW_SECS: u64 = 3_600;
 
 impl History {
     /// Returns the timestamp of a message that this peer writes to `group` at `now_ms`.
@@ -29,7 +31,9 @@ impl History {
         let may_precede = |other: &&Entry| other.at <= latest || other.from == entry.from;
         let earlier = self.of_group(group).filter(may_precede);
         // The other timestamps are by their authors' clocks too, not by this peer's.
-        let written = entry.stamp.parse().unwrap_or(entry.at);
+        let stamp = entry.stamp.parse().ok();
+        let written = stamp.filter(|it| entry.at.abs_diff(*it) <= MAX_SKEW_SECS);
+        let written = written.unwrap_or(entry.at);
         self.clock_after(earlier, written.saturating_mul(1_000))
     }
 

@@ -7,7 +7,7 @@ use peerglass_core::{Cx, Key, Saved};
 use super::Roster;
 use crate::Chat;
 use crate::lines::{Lines, Style};
-use crate::message::Message;
+use crate::message::{Kind, Message};
 use crate::people::Who;
 
 /// A group, as one of its members knows it.
@@ -86,8 +86,8 @@ impl Group {
         creator_in(message).is_some_and(|it| it != self.creator)
             || match (self.founded, founded_in(message)) {
                 (_, 0) => false,
-                // The creator of a group without a timestamp states one only for a later group.
-                (0, _) => !self.has(&self.creator),
+                // Either the creator or this peer ran 0.1.4 when the invitation came.
+                (0, _) => message.kind == Kind::GroupCreate && !self.has(&self.creator),
                 (own, other) => own != other,
             }
     }

@@ -1,4 +1,4 @@
-//! No message passes to or from a blocked peer.
+//! No message passes to or from a blocked peer, and groups still agree on their members.
 
 use peerglass_chat::{Chat, Command, Config, Delivery, Event};
 
