@@ -76,7 +76,9 @@ async def churn(args: Namespace) -> None:
             loads = []
             while not loads or time.monotonic() < began + half * args.life / 2:
                 await join()
-                await hub.publish("news", os.urandom(100))
+                # More would exceed the 10,000 copies that may wait for all absent members.
+                if len(loads) % 3 == 0:
+                    await hub.publish("news", os.urandom(100))
                 await asyncio.sleep(args.interval / 2)
                 before = time.process_time()
                 await asyncio.sleep(args.interval / 2)
