@@ -52,6 +52,19 @@ def resize(tmux: Tmux, bob: Person) -> None:
     tmux.expect("delivered to bob")
 
 
+def busy(tmux: Tmux, bob: Person) -> None:
+    """The chat goes on while the editor shows nothing, as after Ctrl-V or just after Enter."""
+    tmux("send-keys", "DM bob still", "C-v")
+    tmux.expect("\n> DM bob still\n")
+    for number in range(4):
+        bob.type(f"DM alice meanwhile{number}")
+        entry = bob.wait("said", text=f"meanwhile{number}")["entry"]
+        bob.wait("delivery", entry=entry, state="delivered")
+    tmux("send-keys", " here", "Enter")
+    bob.wait("said", text="still here")
+    tmux.expect("meanwhile3\n  delivered to bob")
+
+
 def suspend(tmux: Tmux, bob: Person) -> None:
     """After Ctrl-Z and `fg`, the input is still there, and Tab and the arrow keys work."""
     tmux("send-keys", "DM b")
@@ -104,7 +117,7 @@ if __name__ == "__main__":
             chat = "./peerglass chat --name alice --data-dir alice"
             tmux("send-keys", f"NO_COLOR=1 {chat}", "Enter")
             bob.wait("here", who="alice")
-            for case in (resize, suspend, bad_key, prompt):
+            for case in (resize, busy, suspend, bad_key, prompt):
                 case(tmux, bob)
         finally:
             tmux("kill-server")

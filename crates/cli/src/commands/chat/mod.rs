@@ -22,6 +22,7 @@ mod layout;
 mod lines;
 mod messenger;
 mod paste;
+mod printer;
 mod question;
 mod recipient;
 mod screen;

@@ -12,12 +12,13 @@ use nix::sys::signal::{SigSet, Signal};
 use peerglass_core::plain::lines;
 use rustyline::error::ReadlineError;
 use rustyline::history::MemHistory;
-use rustyline::{ColorMode, CompletionType, Config, Editor, ExternalPrinter};
+use rustyline::{ColorMode, CompletionType, Config, Editor};
 use serde::Serialize;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::completion::Completion;
 use super::layout;
+use super::printer::Printer;
 use crate::failure::Failure;
 use crate::output::{self, Output};
 
@@ -26,8 +27,7 @@ const BELL: &str = "\x07";
 /// The chat's output.
 pub(super) struct Screen {
     pub(super) output: Output,
-    /// Writes above the line that is being typed.
-    printer: Option<Box<dyn ExternalPrinter + Send>>,
+    printer: Option<Printer>,
     /// The names for tab completion. `None`: there is no line editor.
     pub(super) completion: Option<Completion>,
     /// The line that announced each online user, kept to suppress duplicates.
@@ -66,7 +66,7 @@ impl Screen {
         text: impl Display,
     ) -> Result<(), Failure> {
         match &mut self.printer {
-            Some(printer) => print(&mut **printer, "", text),
+            Some(printer) => print(printer, "", text),
             None => self.output.item(value, text),
         }
     }
@@ -78,7 +78,7 @@ impl Screen {
         text: impl Display,
     ) -> Result<(), Failure> {
         match &mut self.printer {
-            Some(printer) => print(&mut **printer, BELL, text),
+            Some(printer) => print(printer, BELL, text),
             None => self.output.item(value, text),
         }
     }
@@ -103,14 +103,10 @@ impl Screen {
     }
 }
 
-fn print(
-    printer: &mut dyn ExternalPrinter,
-    signal: &str,
-    text: impl Display,
-) -> Result<(), Failure> {
+fn print(printer: &mut Printer, signal: &str, text: impl Display) -> Result<(), Failure> {
     let text = layout::wrap(&lines(text).to_string(), layout::columns());
     let shown = printer.print(format!("{signal}{text}\n"));
-    shown.map_err(|error| output::failure(io::Error::other(error)))
+    shown.map_err(output::failure)
 }
 
 /// Leaves SIGTSTP to the thread that reads the keyboard. It must be called before any other thread
@@ -157,7 +153,7 @@ pub(super) fn open(output: Output) -> (Screen, Keyboard) {
         if let Ok(mut editor) = editor
             && let Ok(printer) = editor.create_external_printer()
         {
-            screen.printer = Some(Box::new(printer));
+            screen.printer = Some(Printer::start(printer));
             screen.completion = Some(Completion::default());
             editor.set_helper(screen.completion.clone());
             spawn(move || edit(editor, prompts, &lines));
