@@ -31,8 +31,8 @@ use crate::envelope::{Envelope, Item, Kind};
 use crate::interface::State;
 use crate::keys::PublicKey;
 use crate::mail::Mail;
-use crate::mail::order::Way;
 use crate::mail::receiving::Origin;
+use crate::outbox::Way;
 use crate::seal::{OpenError, seal_in};
 
 const DOMAIN: &str = "mail-bundle-v1";

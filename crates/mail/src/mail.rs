@@ -23,7 +23,7 @@ mod holding;
 mod identity;
 mod inbox;
 mod membership;
-pub(crate) mod order;
+mod order;
 pub(crate) mod pacer;
 pub(crate) mod presence;
 mod privacy;

@@ -53,6 +53,14 @@ const BODY: u32 = 5;
 /// A message's lane and number, which is the order in which messages are sent.
 pub(crate) type QueueKey = (Lane, u64);
 
+/// The way by which a copy of a message travels.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Way {
+    Direct,
+    Friend,
+    Bundle,
+}
+
 /// See [`Attributes::relayed_for`].
 type Relayed = (PublicKey, Option<Id>);
 

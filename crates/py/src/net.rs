@@ -15,6 +15,7 @@ mod credits;
 mod failure;
 mod gateways;
 mod items;
+mod log;
 mod open;
 mod services;
 mod subscriptions;
@@ -93,23 +94,9 @@ pub(crate) struct NetPeer {
 
 impl NetPeer {
     pub(crate) fn new(net: Net, executor: Executor) -> Self {
-        net.on_log(log_in_background);
+        net.on_log(log::write_in_background);
         Self { net, executor }
     }
-}
-
-fn log(py: Python<'_>, level: &str, text: &str) -> PyResult<()> {
-    let logger = py
-        .import("logging")?
-        .call_method1("getLogger", ("peerglass.net",))?;
-    logger.call_method1(level, ("%s", text)).map(drop)
-}
-
-/// Logs outside any call, where a handler's exception can only be reported as unraisable.
-fn log_in_background(level: &str, text: &str) {
-    crate::call::call_back(|py| {
-        log(py, level, text).unwrap_or_else(|error| error.write_unraisable(py, None));
-    });
 }
 
 #[pymethods]

@@ -86,9 +86,9 @@ class Net(_Connect, _Services, _Subscriptions, _Gateways, _Credits):
         if (missed := await _result(self._peer.try_drain)) is not None:
             return Drained(missed=missed)
         raise TimeoutError(
-            f"messages or jobs still wait after {seconds} s, as for an absent subscriber or a queue "
-            "group without a worker: `metrics` names them. Call `drain` again, or close the peer "
-            "to leave the stored ones for its next start"
+            f"messages or jobs still wait after {seconds} s, as for an absent subscriber or a "
+            "queue group without a worker: `metrics` names them. Call `drain` again, or close the "
+            "peer to leave the stored ones for its next start"
         )
 
     @property

@@ -209,33 +209,40 @@ struct ItemFields<'a> {
     fallbacks: Vec<Fallback>,
 }
 
+impl<'a> ItemFields<'a> {
+    fn read(bytes: &'a [u8]) -> Result<Self, WireError> {
+        let mut read = Self::default();
+        let mut fields = FieldReader::new(bytes);
+        while let Some((field, value)) = fields.next()? {
+            match field {
+                1 => read.kind = Some(value.varint()?),
+                2 => read.id = Some(Id::read(value.bytes()?)?),
+                3 => read.number = value.varint()?,
+                4 => read.left = Duration::from_millis(value.varint()?),
+                5 => read.other = Some(Id::read(value.bytes()?)?),
+                6 => read.to = value.bytes()?.try_into().ok().map(PublicKey::from_bytes),
+                7 => {
+                    let text = core::str::from_utf8(value.bytes()?);
+                    read.topic = text.map_err(|_| WireError::Invalid("a topic is not UTF-8"))?;
+                }
+                8 => read.body = Some(value.bytes()?),
+                9 => read.since = Duration::from_millis(value.varint()?),
+                10 => read.headers = Headers::read(value.bytes()?)?,
+                11 => read.position = value.varint()?,
+                12 => read.wait = Duration::from_millis(value.varint()?),
+                13 if read.fallbacks.len() < Fallback::MAX => {
+                    read.fallbacks.push(Fallback::decode(value.bytes()?)?);
+                }
+                _ => {}
+            }
+        }
+        Ok(read)
+    }
+}
+
 /// Reads the item in `bytes`, a part of `text`. `None`: a kind that this version does not know.
 fn decode(text: &Bytes, bytes: &[u8]) -> Result<Option<Item>, WireError> {
-    let mut read = ItemFields::default();
-    let mut fields = FieldReader::new(bytes);
-    while let Some((field, value)) = fields.next()? {
-        match field {
-            1 => read.kind = Some(value.varint()?),
-            2 => read.id = Some(Id::read(value.bytes()?)?),
-            3 => read.number = value.varint()?,
-            4 => read.left = Duration::from_millis(value.varint()?),
-            5 => read.other = Some(Id::read(value.bytes()?)?),
-            6 => read.to = value.bytes()?.try_into().ok().map(PublicKey::from_bytes),
-            7 => {
-                let text = core::str::from_utf8(value.bytes()?);
-                read.topic = text.map_err(|_| WireError::Invalid("a topic is not UTF-8"))?;
-            }
-            8 => read.body = Some(value.bytes()?),
-            9 => read.since = Duration::from_millis(value.varint()?),
-            10 => read.headers = Headers::read(value.bytes()?)?,
-            11 => read.position = value.varint()?,
-            12 => read.wait = Duration::from_millis(value.varint()?),
-            13 if read.fallbacks.len() < Fallback::MAX => {
-                read.fallbacks.push(Fallback::decode(value.bytes()?)?);
-            }
-            _ => {}
-        }
-    }
+    let read = ItemFields::read(bytes)?;
     let id = read.id.ok_or(WireError::Invalid("an item has no id"))?;
     let body = || slice_or_copy(text, read.body.unwrap_or_default());
     let topic = || read.topic.to_owned();

@@ -30,12 +30,11 @@ use peerglass_core::Cx;
 pub(super) use self::progress::Progress;
 use super::Mail;
 use super::contacts::ContactState;
-use super::order::Way;
 use crate::envelope::{Id, Item, Kind, Refusal};
 use crate::flight::LARGE;
 use crate::interface::State;
 use crate::keys::PublicKey;
-use crate::outbox::{Attributes, Draft, QueueKey};
+use crate::outbox::{Attributes, Draft, QueueKey, Way};
 
 /// The maximum number of pending hold requests per friend.
 const MAX_PENDING_HOLDS: usize = 20;

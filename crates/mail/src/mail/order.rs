@@ -25,26 +25,16 @@ use crate::card::Card;
 use crate::envelope::{Fallback, Id, Item, Kind, Order};
 use crate::headers::{Lane, Priority};
 use crate::keys::PublicKey;
-use crate::outbox::{Draft, QueueKey};
+use crate::outbox::{Draft, QueueKey, Way};
 use crate::paths::Constraints;
 
-/// The way by which a copy of a message travels.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Way {
-    Direct,
-    Friend,
-    Bundle,
-}
-
-impl Way {
-    /// Returns the number of predecessors whose expiry is looked up. An upper bound stands in for
-    /// the others, so that a long queue takes linear time. A friend's copy is looked at more
-    /// closely, because its receiver may be unable to ask the sender about a gap.
-    const fn max_inspected(self) -> usize {
-        match self {
-            Self::Direct | Self::Bundle => 64,
-            Self::Friend => 1_024,
-        }
+/// Returns the number of predecessors whose expiry is looked up for a message. An upper bound stands
+/// in for the others, so that a long queue takes linear time. A friend's copy is looked at more
+/// closely, because its receiver may be unable to ask the sender about a gap.
+const fn max_inspected(way: Way) -> usize {
+    match way {
+        Way::Direct | Way::Bundle => 64,
+        Way::Friend => 1_024,
     }
 }
 
@@ -87,7 +77,7 @@ impl Mail {
         let mut sent = earlier.filter(is_sent);
         let mut end = None;
         let mut fallbacks = Vec::new();
-        for before in sent.by_ref().take(way.max_inspected()) {
+        for before in sent.by_ref().take(max_inspected(way)) {
             if end < Some(before.until)
                 && let Some(expiry) = end.replace(before.until)
                 && way == Way::Friend

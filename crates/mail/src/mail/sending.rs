@@ -31,7 +31,6 @@ use peerglass_core::{Cx, Operation};
 use super::Mail;
 use super::contacts::{ContactState, Liveness};
 use super::holding::Backoff;
-use super::order::Way;
 use super::routed::with_peer;
 use crate::config::Config;
 use crate::envelope::{Envelope, Id, Item, Kind, Refusal};
@@ -40,7 +39,7 @@ use crate::frame::{Frame, Message};
 use crate::headers::Priority;
 use crate::interface::{Event, State};
 use crate::keys::PublicKey;
-use crate::outbox::{Outbox, QueueKey};
+use crate::outbox::{Outbox, QueueKey, Way};
 use crate::paths::{Change, Constraints, Path};
 
 impl Mail {

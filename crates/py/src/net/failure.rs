@@ -19,6 +19,6 @@ pub(super) fn check(net: &Net, executor: &Executor) -> PyResult<()> {
 pub(super) async fn log(net: Net) {
     net.closed().await;
     if let Some(why) = net.failure() {
-        super::log_in_background("error", &why.to_string());
+        super::log::write_in_background("error", &why.to_string());
     }
 }

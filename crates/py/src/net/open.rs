@@ -99,7 +99,7 @@ fn open_net(
         builder = builder.log(log);
     }
     if let Some(warning) = builder.warning() {
-        super::log(links.py(), "warning", &warning)?;
+        super::log::write(links.py(), "warning", &warning)?;
     }
     fork::report(&builder, &track)?;
     links.py().detach(|| {
