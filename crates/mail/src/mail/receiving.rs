@@ -393,6 +393,9 @@ impl Mail {
                     is_private: origin.path.is_some_and(|path| config.is_private(path)),
                 });
                 let mut fallbacks = order.map(|it| it.fallbacks).unwrap_or_default();
+                // A predecessor that has expired on the way is not waited for at all.
+                let due = fallbacks.extract_if(.., |it| it.from.is_zero()).last();
+                let after = due.map(|it| it.id).or(after);
                 for fallback in &mut fallbacks {
                     fallback.from = (date + fallback.from).since(Time::ZERO);
                 }
