@@ -107,7 +107,7 @@ impl Chat {
         let added: Vec<Who> = members.difference(&before).cloned().collect();
         if added.is_empty() {
             return Self::refuse(
-                "name somebody who is not in it yet; to repeat an invitation, GROUP REMOVE first",
+                "name a user who is not in it yet; to repeat an invitation, GROUP REMOVE first",
                 cx,
             );
         }
