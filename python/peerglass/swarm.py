@@ -189,6 +189,7 @@ class Swarm(Kademlia):
         self.files: dict[int, File] = {}
         self._requests_of: defaultdict[int, Requests] = defaultdict(Requests)
         self._uploads_of: defaultdict[int, Uploads] = defaultdict(Uploads)
+        self._unannounced: set[int] = set()  # the files whose announcement has reached no peer
 
     def restart(self, cx: Context) -> None:
         """Keeps the blocks, and forgets the neighbours and downloads.
@@ -223,6 +224,11 @@ class Swarm(Kademlia):
         if lookup.job == "find providers":
             self.meet(self.files[lookup.key], answer.providers, cx)
         super().on_answer(lookup, sender, answer, cx)
+
+    def end(self, lookup: Lookup, closest: list[Peer], cx: Context) -> None:
+        if lookup.job == "share" and not closest:
+            self._unannounced.add(lookup.key)
+        super().end(lookup, closest, cx)
 
     def on_message(self, sender: Peer, message: Any, cx: Context) -> None:
         if not isinstance(message, _Message):
@@ -265,6 +271,7 @@ class Swarm(Kademlia):
             case int() if file := self.files.get(timer):
                 if file.asks and cx.now - file.progress > self.patience:
                     self.finish(file, f"no block has arrived for {self.patience:g} s", cx)
+                self._repeat_announcement(file, cx)
                 self._on_period(file, cx)
                 cx.wake_in(self.period, timer)
             case _:
@@ -296,6 +303,12 @@ class Swarm(Kademlia):
             self.files[key] = File(key, size, -(-size // self.block_size))
             cx.wake_in(self.period, key)
         return self.files[key]
+
+    def _repeat_announcement(self, file: File, cx: Context) -> None:
+        """Repeats an announcement that has reached no peer, once we have joined again."""
+        if file.key in self._unannounced and self.keys and not self.rejoin_delay:
+            self._unannounced.remove(file.key)
+            self.look_up("share", file.key, None, cx)
 
     def search(self, file: File, cx: Context) -> None:
         """Looks up the providers of `file`, to meet them."""

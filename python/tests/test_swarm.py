@@ -231,3 +231,18 @@ def test_the_only_uploader_serves_more_clients_than_it_has_neighbours(seed: int)
 def test_an_invalid_bound_on_the_neighbours_is_refused(bound: Any) -> None:
     with pytest.raises(pg.PeerglassError, match=r"`max_neighbours` is .*: give a whole number"):
         swarm(pg.Swarm, 8_000, parameters={"max_neighbours": bound}).simulate()
+
+
+@pytest.mark.parametrize("protocol", [pg.Swarm, pg.BitTorrent])
+@pytest.mark.parametrize("cut_at", [0, 14, 15.1], ids=["joining", "joined", "announcing"])
+def test_a_file_that_was_shared_while_cut_off_is_announced_later(
+    protocol: Any, cut_at: float
+) -> None:
+    [film] = swarm(protocol, 8_000, blocks=1)["content"]
+    lab = swarm(protocol, 8_000, peers=12, duration=100, parameters={"k": 3}).but(
+        join={"bootstrap": [1]},
+        content=[film | {"fetch_at": 70}],
+        faults=[pg.partition([0], at=cut_at, until=35)],
+    )
+    [film] = lab.simulate(1, capture="off").summary["contents"]
+    assert (film["mean_replicas"], film["whole"]) == (0, 4)
