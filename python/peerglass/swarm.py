@@ -190,6 +190,7 @@ class Swarm(Kademlia):
         self._requests_of: defaultdict[int, Requests] = defaultdict(Requests)
         self._uploads_of: defaultdict[int, Uploads] = defaultdict(Uploads)
         self._unannounced: set[int] = set()  # the files whose announcement has reached no peer
+        self._located: set[int] = set()  # the files for which we have learnt of another peer
 
     def restart(self, cx: Context) -> None:
         """Keeps the blocks, and forgets the neighbours and downloads.
@@ -270,7 +271,7 @@ class Swarm(Kademlia):
                 self.serve(self.files[key], cx)
             case int() if file := self.files.get(timer):
                 if file.asks and cx.now - file.progress > self.patience:
-                    self.finish(file, f"no block has arrived for {self.patience:g} s", cx)
+                    self.finish(file, self._why_stalled(file), cx)
                 self._repeat_announcement(file, cx)
                 self._on_period(file, cx)
                 cx.wake_in(self.period, timer)
@@ -327,6 +328,8 @@ class Swarm(Kademlia):
     def meet(self, file: File, peers: tuple[Peer, ...], cx: Context) -> None:
         """Greets those of `peers` that are not yet neighbours: one, and more if we have too few."""
         new = [peer for peer in peers if peer not in file.neighbours and peer != cx.me]
+        if new:
+            self._located.add(file.key)
         greeted = new[: self._vacancies(file) or 1]
         self._reserve_of[file.key].add(new[len(greeted) :])
         self._await_answers(file, greeted)
@@ -579,6 +582,11 @@ class Swarm(Kademlia):
         if is_done := bool(file.asks) and file.is_complete:
             self.finish(file, True, cx)
         return is_done
+
+    def _why_stalled(self, file: File) -> str:
+        if file.key in self._located or file.neighbours or file.received:
+            return f"no block has arrived for {self.patience:g} s"
+        return f"no provider has been found in {self.patience:g} s"
 
     def finish(self, file: File, result: bool | str, cx: Context) -> None:
         """Ends the download with `True`, or with the reason for its failure."""

@@ -150,6 +150,16 @@ def test_a_download_without_a_source_says_why_it_failed(protocol: Any) -> None:
         run.chart("transfers")
 
 
+@pytest.mark.parametrize("protocol", [pg.Swarm, Torrent])
+def test_a_download_tells_an_unknown_provider_from_a_silent_one(protocol: Any) -> None:
+    def reasons(cut_at: float) -> set[str]:
+        lab = swarm(protocol, peers=3, duration=300, faults=[pg.partition([0], at=cut_at)])
+        return {row["reason"] for row in lab.simulate(capture="off").downloads}
+
+    assert reasons(0) == {"no provider has been found in 120 s"}
+    assert reasons(START - 1) == {"no block has arrived for 120 s"}
+
+
 def test_a_class_is_the_first_group_or_else_the_protocol(tmp_path: Path) -> None:
     groups = [{"name": "a", "range": "1..3"}, {"name": "b", "range": "2..4"}]
     run = swarm(pg.Swarm, group=groups, classes={(3, 4): Rider}).simulate(capture="off")
