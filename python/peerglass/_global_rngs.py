@@ -41,8 +41,8 @@ class GlobalRngs:
     """
 
     _seed_advice: str | None = (
-        "handlers, whose random numbers follow the run's seed: pass the seed to the run instead, "
-        "as in `simulate(seed=2)`"
+        "handlers, whose random numbers follow only the run's seed, as in `simulate(seed=2)`. If "
+        "you pass one already, remove this call"
     )
     """The end of the warning about a seed of the user's, or `None` if no warning is due."""
 
@@ -164,8 +164,8 @@ class WorldRngs(GlobalRngs):
     """For the code in a world. It leaves NumPy to the seed that the test may have given it."""
 
     _seed_advice = (
-        "the code in a World, whose random numbers follow the world's seed: pass the seed to the "
-        "World instead, or call `random.seed` inside the run"
+        "the code in a World, whose random numbers follow the world's seed, as in `World(2)`. If "
+        "you pass one already, remove this call, or move it inside the run"
     )
 
     def __init__(self, seed: int) -> None:

@@ -70,6 +70,13 @@ def test_a_replaced_seed_warns_once_at_the_user_s_line(run: Any, rng: Any) -> No
         assert [it.filename for it in caught] == [__file__]
 
 
+def test_the_warning_also_advises_a_user_who_passes_the_seed() -> None:
+    for run in (lambda: scenario(random.random).simulate(seed=1), lambda: in_world(random.random)):
+        random.seed(1)
+        with pytest.warns(UserWarning, match="If you pass one already, remove this call"):
+            run()
+
+
 @every_run
 def test_a_seed_for_the_user_s_own_data_does_not_warn(run: Any, rng: Any) -> None:
     rng.seed(7)
