@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from functools import cached_property
 from pathlib import Path
-from typing import Any, SupportsIndex, TypedDict
+from typing import Any, NoReturn, Self, SupportsIndex, TypedDict
 
 from peerglass import _native, pictures
 from peerglass._records.lazy_replay import LazyReplay, recorded
@@ -107,6 +107,15 @@ class Frame:
     def save(self, file: str | Path) -> Path:
         """Writes the picture to `file` as `.svg` or `.png`, like `Picture.save`."""
         return pictures.Picture(self.svg).save(file)
+
+    def __copy__(self) -> Self:
+        # The default calls `__reduce__`.
+        copy = object.__new__(type(self))
+        vars(copy).update(vars(self))
+        return copy
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("cannot pickle a Frame: pass frame.svg, or rows such as frame.messages")
 
     def __repr__(self) -> str:
         logged = self._logged.in_flight(self.time) if self._logged else None

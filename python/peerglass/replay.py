@@ -296,7 +296,10 @@ class Replay:
         return saving.save("replay", file, formats)
 
     def __reduce__(self) -> NoReturn:
-        raise TypeError('cannot pickle a Replay: pass its run\'s folder, or save("replay.json")')
+        raise TypeError(
+            "cannot pickle a Replay: use run.save(folder) and peerglass.Replay.open(folder), or "
+            'save("replay.html") to view it elsewhere'
+        )
 
     def __repr__(self) -> str:
         counts = f"{_counted(len(self.peers), 'peer')}, {_counted(len(self.messages), 'message')}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import itertools
 import json
 import math
@@ -172,6 +173,18 @@ def test_the_name_of_the_file_selects_the_format(raft: pg.Run, tmp_path: Path) -
     assert not (tmp_path / "a.gif").exists()
     with pytest.raises(TypeError, match="save"):
         pickle.dumps(replay)
+
+
+def test_the_alternatives_to_pickling_work(raft: pg.Run, tmp_path: Path) -> None:
+    replay = raft.replay(1, 2)
+    still = replay.at(1.5)
+    with pytest.raises(TypeError, match=r"run\.save\(folder\) and peerglass\.Replay\.open"):
+        pickle.dumps(replay)
+    assert pg.Replay.open(raft.save(tmp_path / "run"), 1, 2).at(1.5).svg == still.svg
+    with pytest.raises(TypeError, match=r"cannot pickle a Frame: .*frame\.svg.*frame\.messages"):
+        pickle.dumps(still)
+    assert pickle.dumps((still.svg, still.messages))
+    assert copy.copy(still).states == still.states
 
 
 @pytest.mark.filterwarnings("ignore:the topology has no links")
