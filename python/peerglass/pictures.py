@@ -5,19 +5,18 @@ from __future__ import annotations
 import base64
 import html
 import json
-import warnings
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from peerglass._drawing import saving
 from peerglass._native import PeerglassError
+from peerglass._warn import warn
 
 if TYPE_CHECKING:
     from peerglass.topology import Topology
 
 PLAYER_HEIGHT = 820
-OTHER_FORMATS = (".jpg", ".jpeg", ".gif", ".webp", ".pdf")
 
 
 class Picture:
@@ -35,17 +34,17 @@ class Picture:
     def save(self, file: str | Path) -> Path:
         """Writes the image to `file` as `.svg` or `.png`, and returns the path.
 
-        PNG needs vl-convert-python. Without it, or under any other name, the file contains SVG.
+        PNG needs vl-convert-python. Without it, or with any other ending, it writes SVG and warns.
         """
         suffix = Path(file).suffix.lower()
-        remedy = "end the name in .svg or .png" if suffix in OTHER_FORMATS else None
+        remedy = None if suffix in (".svg", "") else "end the name in .svg or .png"
         if suffix == ".png":
             try:
                 return saving.write(file, saving.png(self.svg))
             except PeerglassError as why:
                 remedy = str(why)
         if remedy is not None:
-            warnings.warn(f"{file} will contain SVG: {remedy}", stacklevel=2)
+            warn(f"{file} will contain SVG: {remedy}")
         return saving.write(file, self.svg)
 
     def __repr__(self) -> str:

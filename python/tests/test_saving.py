@@ -80,6 +80,17 @@ def test_everything_drawn_saves_as_svg_and_png(run: pg.Run, tmp_path: Path) -> N
         assert struct.unpack(">II", png[16:24]) == pytest.approx(size, abs=2)
 
 
+@pytest.mark.filterwarnings("error")
+def test_a_picture_warns_of_every_ending_of_another_format(run: pg.Run, tmp_path: Path) -> None:
+    for drawn in (run.sequence(), run.replay(20, 21).at(20)):
+        for name in ("a.html", "a.json", "a.pdf", "a.svg.txt"):
+            with pytest.warns(UserWarning, match="will contain SVG: end the name in") as caught:
+                assert drawn.save(tmp_path / name).read_text("utf-8") == drawn.svg
+            assert [it.filename for it in caught] == [__file__]
+        for name in ("a.SVG", "a"):
+            drawn.save(tmp_path / name)
+
+
 def test_without_the_renderer_the_error_says_what_to_install(
     run: pg.Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
