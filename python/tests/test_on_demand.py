@@ -232,6 +232,23 @@ def test_a_late_window_names_the_length_of_the_run() -> None:
         SMALL.simulate().replay(99, 100)
 
 
+@pytest.mark.parametrize("protocol", ["kademlia", pg.Kademlia])
+def test_an_impossible_window_is_refused_without_computing_records(
+    protocol: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if protocol == "kademlia":
+        monkeypatch.setattr(on_demand, "COUNTED_EVENTS", 0)
+    run = SMALL.but(protocol=protocol).simulate()
+    with monkeypatch.context() as patch:
+        patch.setattr(on_demand.OnDemandRun, "_native", property(lambda _: pytest.fail("computed")))
+        for condition in (None, "peer == 1"):
+            with pytest.raises(pg.PeerglassError, match="starts at 11 s, after its end at 10 s"):
+                run.replay(11, 10, filter=condition)
+            with pytest.raises(pg.PeerglassError, match="starts at 21 s, but the run ends at 20 s"):
+                run.replay(21, filter=condition)
+    assert run.replay(10, 10).end == run.replay(10, 99).start == 10
+
+
 def test_an_interrupted_run_has_the_records_up_to_its_summary() -> None:
     with pytest.raises(KeyboardInterrupt) as stopped:
         pg.Scenario(protocol="swim", peers=20, duration="100 h").simulate(progress=interrupt)

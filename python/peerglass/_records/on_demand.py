@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from peerglass import _native, _platform
+from peerglass._native import PeerglassError
 from peerglass._outcome import Outcome
 from peerglass._records import memory
 from peerglass._records.lazy_replay import LazyReplay
@@ -85,7 +86,10 @@ class OnDemandRun(Run):
             return self._native.replay(start, end, filter, operation)
 
         log = self._own_log()
-        if log is None or filter is not None or self._simulation.events <= COUNTED_EVENTS:
+        if log is not None and self._simulation.events <= COUNTED_EVENTS:
+            return build()
+        _refuse_empty_window(start or 0, end, self._summary["seconds"])
+        if log is None or filter is not None:
             return build()
         logged = self._simulation.logged_replay(log, start, end, operation)
         return build() if logged is None else LazyReplay(logged, build)
@@ -172,3 +176,14 @@ class OnDemandRun(Run):
     def __bool__(self) -> bool:
         # The default calls `len`, which repeats the whole simulation.
         return self._has(None)
+
+
+def _refuse_empty_window(start: float, end: float | None, duration: float) -> None:
+    """The replay's builder refuses such a window too, but only after reading the records."""
+    for limit, what in (end, "after its end"), (duration, "but the run ends"):
+        # The margin leaves the rounding of times to the builder, as well as negative ones.
+        if limit is not None and 0 <= limit < start - 1e-6:
+            raise PeerglassError(
+                f"cannot build the replay: the window starts at {start:.15g} s, {what} at "
+                f"{limit:.15g} s: choose an earlier start"
+            )
