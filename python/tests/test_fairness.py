@@ -92,6 +92,48 @@ def test_frozen_peers_delay_lookups_as_much_under_any_number(protocol: Any) -> N
     assert_equal_means(seconds, range(1, 4), range(4, 7))
 
 
+class Uploader(pg.Protocol):
+    def start(self, cx):
+        self.arrivals = []
+
+    def on_command(self, size, cx):
+        cx.send(cx.peers[0], "file", size=size)
+
+    def on_message(self, sender, message, cx):
+        self.arrivals.append(sender)
+
+
+@pytest.mark.parametrize("sizes", [[200_000], [200_000, 100_000]], ids=["cold", "warm"])
+@pytest.mark.parametrize("transport", ["ideal", "quic"])
+def test_simultaneous_streams_arrive_as_early_under_any_number(
+    transport: str, sizes: list[int]
+) -> None:
+    asks = [pg.ask(peer, it, at=1 + 4 * n) for n, it in enumerate(sizes) for peer in range(1, 5)]
+    network: Any = {"transport": transport, "down": "1 MB/s", "latency": "50 ms"}
+    lab = pg.Scenario(Uploader, peers=5, duration=10, network=network, asks=asks)
+
+    def is_first(peers: range, seed: int) -> float:
+        return lab.simulate(seed, capture="off").states[0].arrivals[-4] in peers
+
+    assert_equal_means(is_first, range(1, 2), range(4, 5))
+
+
+@pytest.mark.parametrize("who", ["all", range(6), [0, 1, 2, 3, 4, 5]], ids=str)
+@pytest.mark.parametrize("kind", ["down", "up"])
+def test_a_gradual_fault_strikes_as_early_under_any_number(kind: str, who: Any) -> None:
+    faults: Any = [
+        {"kind": fault, "who": who, "at": at, "within": 6}
+        for fault, at in [("crash", 1), ("restart", 10)]
+    ]
+    lab = pg.Scenario(Uploader, peers=6, duration=20, fault=faults)
+
+    def seconds(peers: range, seed: int) -> float:
+        rows = lab.simulate(seed).filter(f"kind == {kind} && time > 500ms")
+        return mean(row["t_ns"] for row in rows if row["peer"] in peers)
+
+    assert_equal_means(seconds, range(3), range(3, 6))
+
+
 def requests(kind: str, at: float, count: int = 6, who: range = range(4, 10)) -> dict[str, Any]:
     return {"kind": kind, "count": count, "from": at, "until": at + 2, "who": who}
 

@@ -28,6 +28,7 @@ use crate::network::flow::Direction;
 use crate::network::transport::IDLE_TIMEOUT;
 use crate::network::{Detection, Packet};
 use crate::queue::Stamp;
+use crate::queue::ties::Ties;
 use crate::shard::{Envelope, Executor, Input, Leg, Pending, source};
 use crate::slab::Slab;
 use crate::stepping::InFlight;
@@ -60,6 +61,10 @@ impl<P: Protocol> Bulk<P> {
             envelopes: Slab::new(),
             reading: Time::ZERO,
         }
+    }
+
+    pub(crate) fn set_ties(&mut self, ties: Ties) {
+        self.streams.ties = ties;
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -250,7 +255,7 @@ impl<P: Protocol, H: Host<P>> Executor<'_, P, H> {
     fn handle_stream_events(&mut self) {
         let events = self.shard.bulk.as_mut().map(|it| it.streams.take_events());
         let mut events = events.unwrap_or_default();
-        (self.world.ties).order_connections(self.shard.now, &mut events);
+        (self.world.ties).order_connections(self.shard.now, &mut events, |(pair, _)| *pair);
         let mut redials = Vec::new();
         for ((from, to), event) in events {
             // The receiver's acknowledgements keep its NAT mapping alive.

@@ -119,7 +119,14 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Orders simultaneous events by the numbers of their peers, as version 0.1.4 did. Otherwise
     /// the seed orders them.
     pub fn break_ties_by_number(&mut self) {
-        self.world.ties = Ties::ByNumber;
+        self.set_ties(Ties::ByNumber);
+    }
+
+    /// Sets the order of simultaneous events, of streams too.
+    pub(crate) fn set_ties(&mut self, ties: Ties) {
+        self.world.ties = ties;
+        let streams = self.shards.iter_mut().filter_map(|it| it.bulk.as_mut());
+        streams.for_each(|it| it.set_ties(ties));
         // This builds the queues again, under the new rule.
         self.retain_pending(&|_, _| true);
     }

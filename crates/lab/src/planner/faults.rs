@@ -3,7 +3,7 @@
 //! A repeated fault affects the same peers each time, so that a flapping link is always the same
 //! link. Only restarts select their peers anew, among those that are down at the time.
 
-use peerglass_core::{Peer, Time};
+use peerglass_core::{Peer, Rng, Time};
 use peerglass_sim::{LinkFault, LinkRule, PeerSet};
 
 use super::Planner;
@@ -63,11 +63,8 @@ impl Planner<'_> {
                 members
             }
         };
-        let targets = self.groups.select_among(
-            who,
-            &mut rng_for(self.seed, RngStream::Faults, number),
-            eligible,
-        );
+        let rng = &mut rng_for(self.seed, RngStream::Faults, number);
+        let targets = self.targets(fault, who, rng, eligible);
         for moment in fault.moments(self.scenario.duration) {
             if self.check_size().is_err() {
                 return;
@@ -80,6 +77,22 @@ impl Planner<'_> {
                 self.plan_one(*peer, from, until, what);
             }
         }
+    }
+
+    /// Returns the peers of `who` in the order in which `fault` strikes them, which the seed decides.
+    fn targets(
+        &self,
+        fault: &FaultSpec,
+        who: &Scope,
+        rng: &mut Rng,
+        eligible: impl FnOnce(Members) -> Members,
+    ) -> Vec<Peer> {
+        let mut targets = self.groups.select_among(who, rng, eligible);
+        let is_drawn = matches!(who, Scope::Fraction(..) | Scope::Count(..));
+        if !(is_drawn || fault.within.is_zero() || self.scenario.origin.breaks_ties_by_number) {
+            rng.shuffle(&mut targets);
+        }
+        targets
     }
 
     fn plan_one(&mut self, peer: Peer, from: Time, until: Time, what: PeerFaultSpec) {
@@ -136,9 +149,7 @@ impl Planner<'_> {
             let at = Time::ZERO + moment.0;
             // Each occurrence has its own RNG stream.
             let rng = &mut rng_for(self.seed ^ at.as_nanos(), RngStream::Faults, number);
-            let targets = self
-                .groups
-                .select_among(who, rng, |members| self.down(&members, at));
+            let targets = self.targets(fault, who, rng, |members| self.down(&members, at));
             for (i, peer) in targets.iter().enumerate() {
                 let at = at + super::spread(fault.within, i as u32, targets.len() as u32);
                 self.outages.restarts.push(Restart {
@@ -165,7 +176,7 @@ impl Planner<'_> {
     }
 
     /// Resolves `scope` to the set of peers at one end of a link rule.
-    fn set(&self, scope: &Scope, rng: &mut peerglass_core::Rng) -> PeerSet {
+    fn set(&self, scope: &Scope, rng: &mut Rng) -> PeerSet {
         if scope.is_all() {
             PeerSet::All
         } else {

@@ -200,8 +200,8 @@ impl Groups {
         }
     }
 
-    /// Like `members_among`, but returns the peers in the order in which a fault affects them:
-    /// sampled peers in the order drawn, others in ascending order.
+    /// Like `members_among`, but returns sampled peers in the order drawn, and others in ascending
+    /// order.
     pub(crate) fn select_among(
         &self,
         scope: &Scope,

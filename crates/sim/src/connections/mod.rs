@@ -20,6 +20,7 @@ use rustc_hash::FxHashMap;
 use crate::links::Queued;
 use crate::network::transport::{Attempts, HANDSHAKE_PROBE, IDLE_TIMEOUT, packets, probe_timeout};
 use crate::network::{Packet, Transport};
+use crate::queue::ties::Ties;
 use crate::shard::Executor;
 use crate::{Host, Simulation};
 pub(crate) use handshake::Dial;
@@ -150,6 +151,13 @@ impl<P: Protocol, H: Host<P>, R: Recorder> Simulation<P, H, R> {
     /// Sets the model of connections. Call it before the first message is sent.
     pub fn use_transport(&mut self, transport: Transport) {
         self.world.transport = transport;
+        // Of the streams that begin at one instant, the first finds no queue on a shared link.
+        if let Ties::Sources(key) | Ties::All(key) = self.world.ties
+            && transport == Transport::Quic
+            && self.world.network.bulk.is_some()
+        {
+            self.set_ties(Ties::All(key));
+        }
     }
 }
 

@@ -18,7 +18,7 @@ pub(crate) enum Ties {
     /// By the destination's number, and then by a random rank of the source. The order of
     /// destinations has no effect as long as messages take time.
     Sources(u64),
-    /// By random ranks of both, for networks on which a message may take no time.
+    /// By random ranks of both, where a message may take no time or QUIC streams share a link.
     All(u64),
 }
 
@@ -45,9 +45,15 @@ impl Ties {
     /// Orders the simultaneous `events` of streams by a random rank of their connections, so that a
     /// sender does not refill the stream to the lowest number first. The events of one connection
     /// keep their order.
-    pub(crate) fn order_connections<T>(self, now: Time, events: &mut [((Peer, Peer), T)]) {
+    pub(crate) fn order_connections<T>(
+        self,
+        now: Time,
+        events: &mut [T],
+        pair: fn(&T) -> (Peer, Peer),
+    ) {
         if let Self::Sources(key) | Self::All(key) = self {
-            events.sort_by_key(|&((from, to), _)| {
+            events.sort_by_key(|event| {
+                let (from, to) = pair(event);
                 let place = Rng::for_step(key, from.min(to), now.as_nanos()).bits();
                 Rng::new(place ^ u64::from(from.max(to).0)).bits()
             });
@@ -99,7 +105,7 @@ mod tests {
         let order = |seed| {
             let events = [(0, 1, 'a'), (0, 2, 'c'), (1, 0, 'b')];
             let mut events = events.map(|(from, to, name)| ((Peer(from), Peer(to)), name));
-            Ties::seeded(seed, false).order_connections(Time::ZERO, &mut events);
+            Ties::seeded(seed, false).order_connections(Time::ZERO, &mut events, |it| it.0);
             String::from_iter(events.map(|(_, name)| name))
         };
         let orders = BTreeSet::from_iter((0..32).map(order));

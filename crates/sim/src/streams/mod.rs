@@ -31,6 +31,7 @@ use rustc_hash::FxHashMap;
 use crate::connections::Dial;
 use crate::network::Transport;
 use crate::network::flow::{Direction, Flows};
+use crate::queue::ties::Ties;
 use crate::world::Route;
 use shared_links::SharedLinks;
 use stream::Stream;
@@ -112,6 +113,8 @@ pub(crate) struct Streams {
     shared_links: SharedLinks,
     /// The number of streams left after the last removal of idle ones.
     len_after_sweep: usize,
+    /// The order of streams that are due at one instant. Under QUIC, the first finds no queue.
+    pub(crate) ties: Ties,
 }
 
 impl Streams {
@@ -127,6 +130,7 @@ impl Streams {
                 events: Vec::new(),
             },
             len_after_sweep: 0,
+            ties: Ties::ByNumber,
         }
     }
 
@@ -200,15 +204,19 @@ impl Streams {
 
     /// Processes everything that is due at `now`.
     pub(crate) fn run(&mut self, now: Time) {
-        for id in self.shared_links.flows.complete(now) {
-            let pair = stream::pair_of(id);
+        let mut ended = self.shared_links.flows.complete(now);
+        (self.ties).order_connections(now, &mut ended, |id| stream::pair_of(*id));
+        for pair in ended.into_iter().map(stream::pair_of) {
             if let Some(stream) = self.streams.get_mut(&pair) {
                 stream.end_segment(now, &mut self.shared_links);
                 self.advance(now, pair);
             }
         }
-        while let Some((_, pair)) = self.timers.first().filter(|(time, _)| *time <= now) {
-            self.advance(now, *pair);
+        while self.timers.first().is_some_and(|(time, _)| *time <= now) {
+            let due = self.timers.iter().take_while(|(time, _)| *time <= now);
+            let mut due = Vec::from_iter(due.map(|(_, pair)| *pair));
+            self.ties.order_connections(now, &mut due, |pair| *pair);
+            due.into_iter().for_each(|pair| self.advance(now, pair));
         }
     }
 
