@@ -274,7 +274,7 @@ def test_a_built_in_swarm_without_an_order_warns() -> None:
     pg.Scenario.from_text(FILE).start()
     lab = pg.Scenario.from_text(FILE.replace('order = "sequential"', ""))
     lab.but(protocol=pg.Swarm).start()
-    with pytest.warns(UserWarning, match="`swarm` has no effect: without `order`"):
+    with pytest.warns(UserWarning, match="`swarm` has no effect on fetchers that begin together"):
         lab.start()
 
 

@@ -178,9 +178,12 @@ impl<'a> Unused<'a> {
                 && has_crowd
                 && content.order == BlockOrder::Sequential
                 && !scenario.origin.has_key(table, "order");
-            let why = "without `order`, fetchers that begin together have no blocks to exchange; \
-                       set order = \"rarest-first\", or \"sequential\" to keep the default";
-            self.report(table, &[("swarm", lacks_order)], why);
+            let message = "`swarm` has no effect on fetchers that begin together: without `order`, \
+                           they have no blocks to exchange; set order = \"rarest-first\", or \
+                           \"sequential\" to keep the default";
+            if lacks_order {
+                (self.warnings).push(scenario.origin.error(table, "swarm", message));
+            }
         }
     }
 
