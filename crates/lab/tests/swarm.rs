@@ -39,6 +39,8 @@ struct Outcome {
     control: f64,
     /// CANCEL messages for each MiB that a receiver needs.
     cancels: f64,
+    /// Requests for providers by each receiver.
+    searches: f64,
     /// The most peers with which a receiver has exchanged blocks.
     partners: usize,
 }
@@ -130,6 +132,7 @@ impl Swarm {
             let all = types.iter().filter_map(|it| summary.messages.get(*it));
             all.map(|it| it.bytes as f64).sum::<f64>() / bytes / receivers
         };
+        let count = |name| summary.messages.get(name).map_or(0.0, |it| it.sent as f64) / receivers;
         let content = &summary.contents[0];
         let partners = (1..=self.receivers).filter_map(ledger);
         Outcome {
@@ -139,12 +142,8 @@ impl Swarm {
             seeder_copies: ledger(0).map_or(f64::NAN, |it| it.total().bytes_sent as f64 / bytes),
             duplicates: sent(&["BLOCK"]) - 1.0,
             control: sent(&["WANT_BLOCK", "WANT_HAVE", "HAVE", "DONT_HAVE", "CANCEL"]),
-            cancels: summary
-                .messages
-                .get("CANCEL")
-                .map_or(0.0, |it| it.sent as f64)
-                / self.mib
-                / receivers,
+            cancels: count("CANCEL") / self.mib,
+            searches: count("GET_PROVIDERS"),
             partners: partners.map(|it| it.accounts().count()).max().unwrap_or(0),
         }
     }
@@ -309,6 +308,15 @@ fn a_member_that_is_slow_only_takes_corrupts_or_stalls_costs_the_others_little()
 }
 
 #[test]
+fn the_seeder_does_not_wait_long_for_each_member_that_has_crashed() {
+    let swarm = Swarm::of(30).with("1..21", 6.0, "kind = 'crash'");
+    let runs = Vec::from_iter((0..sized(3, 10)).map(|seed| swarm.run(seed)));
+    let mean = runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64;
+    assert!(runs.iter().all(|it| it.whole == 10), "{runs:?}");
+    assert!(mean < 2.6, "{runs:?}");
+}
+
+#[test]
 fn receivers_finish_without_the_seeder_if_and_only_if_it_has_sent_one_copy() {
     for (seconds, whole) in [(15.5, 6), (13.0, 0)] {
         let swarm = Swarm::of(6).with("0..1", seconds, "kind = 'crash'");
@@ -342,6 +350,8 @@ fn the_costs_of_a_peer_do_not_grow_with_the_swarm() {
     assert_eq!(it.whole, swarm.receivers);
     assert!(it.partners <= 40 && it.control < 0.01, "{it:?}");
     assert!(it.longest < sized(6.0, 2.0), "{it:?}");
+    // One search asks about 20 peers. A receiver that waits for its turn seldom repeats it.
+    assert!(it.searches < 40.0, "{it:?}");
 }
 
 #[test]

@@ -435,6 +435,7 @@ impl Client {
         match session.check(now, !stuck.is_empty(), config) {
             Verdict::Continue => {}
             Verdict::Retry => {
+                let needs_sources = session.take_search(now, config);
                 session.revive(now, config);
                 session.resume();
                 for source in session.active() {
@@ -442,7 +443,9 @@ impl Client {
                         .entry(source.peer)
                         .or_insert_with(|| Link::new(now, config));
                 }
-                search(session, env);
+                if needs_sources {
+                    search(session, env);
+                }
                 self.requeue_stuck(number);
             }
             Verdict::Fail(reason) => self.fail(number, reason, env),

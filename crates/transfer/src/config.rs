@@ -83,7 +83,8 @@ pub struct Config {
     pub move_gain: Duration,
 
     /// The time without progress after which a fetch searches for sources and retries the known
-    /// ones. It doubles with each retry.
+    /// ones. It doubles with each retry. A fetch that waits for its turn in a swarm searches less
+    /// often.
     pub retry: Duration,
     /// The maximum interval between retries.
     pub retry_max: Duration,

@@ -319,7 +319,7 @@ impl Server {
             };
             while let Some((block, want)) = list.pop(config.outstanding_bytes) {
                 if want.is_of_member() {
-                    self.offers.on_sent(peer, block.cid);
+                    self.offers.on_sent(peer, block.cid, now);
                     if let Some(rate) = self.limit {
                         let start = self.offers.paused_until.max(now - config.queue_time);
                         self.offers.paused_until = start + transfer_time(block.size.into(), rate);

@@ -12,12 +12,14 @@ use peerglass_store::Cid;
 use crate::link::LinkStats;
 use crate::rate::transfer_time;
 use crate::schedule::NextOffer;
-use crate::source::{Blocks, LossReason, Source, State};
+use crate::source::{Blocks, LossReason, Role, Source, State};
 use crate::walk::Walk;
 use crate::{Config, FetchError, FetchSummary};
 
 /// Other transfers can postpone a fetch's timeout by this multiple of [`Config::patience`].
 const MAX_POSTPONEMENT: u32 = 10;
+/// The least pause between the searches of a fetch that waits for its turn, in [`Config::retry`]s.
+const WAITING_SEARCH_PAUSE: u32 = 10;
 /// The cost of a certain duplicate, in block times. A move that causes one must save this much.
 const DUPLICATE_COST: u64 = 2;
 
@@ -52,6 +54,8 @@ pub(crate) struct Session {
     last_deferred: Time,
     /// The last time that the wantlist was resent to all members.
     wantlist_resent: Time,
+    /// The last time that a retry searched for sources, or else the start.
+    searched: Time,
     sourceless_since: Option<Time>,
     /// The time of the next periodic progress check.
     check: Time,
@@ -87,6 +91,7 @@ impl Session {
             progress: now,
             last_deferred: now,
             wantlist_resent: now,
+            searched: now,
             sourceless_since: Some(now),
             check: now + config.retry,
             retry_interval: config.retry,
@@ -209,6 +214,17 @@ impl Session {
         now.since(self.progress) > config.starvation()
     }
 
+    /// Returns whether a retry searches for sources, and if so notes the time. A fetch that only
+    /// waits for its turn at a seeder searches less often.
+    pub(crate) fn take_search(&mut self, now: Time, config: &Config) -> bool {
+        let waits = (self.members()).any(|it| it.role == Role::Seeder { is_busy: true });
+        let is_due = !waits || now.since(self.searched) >= config.retry * WAITING_SEARCH_PAUSE;
+        if is_due {
+            self.searched = now;
+        }
+        is_due
+    }
+
     /// Returns the time until which the fetch may pass over slow offers. Afterwards it takes any.
     /// On a very slow link, a leaf's time exceeds the idle timeout.
     pub(crate) fn selective_until(&self, config: &Config) -> Time {
@@ -219,6 +235,16 @@ impl Session {
     pub(crate) fn on_deferred(&mut self, now: Time, config: &Config) {
         self.last_deferred =
             now.min(self.progress + config.patience.saturating_mul(MAX_POSTPONEMENT));
+    }
+
+    /// Records a busy message from `from`. A source that tells us to wait is not lost.
+    pub(crate) fn on_busy(&mut self, from: Peer) {
+        if let Some(source) = self.source(from) {
+            source.on_busy();
+            if source.is_active() && !source.is_neighbour() {
+                self.sourceless_since = None;
+            }
+        }
     }
 
     /// Records a HAVE or a block from `from`.
@@ -306,7 +332,9 @@ impl Session {
         } else {
             config.retry
         };
-        self.check = now + self.retry_interval;
+        // The last retry leaves just the time for an answer.
+        let last = self.deadline(config) - config.answer_default;
+        self.check = (now + self.retry_interval).min(if last > now { last } else { Time::MAX });
         if stuck || idle {
             Verdict::Retry
         } else {

@@ -104,9 +104,7 @@ impl Client {
             let Some(session) = self.sessions.get_mut(fetch) else {
                 continue;
             };
-            if let Some(source) = session.source(from) {
-                source.on_busy();
-            }
+            session.on_busy(from);
             if !have {
                 session.on_deferred(env.cx.now(), env.config());
                 env.step(*fetch, "busy", cid, from);

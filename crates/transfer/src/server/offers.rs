@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use peerglass_core::{Peer, Time};
 use peerglass_store::Cid;
 
-use super::uplink::{LARGE_BLOCK, Uplink};
+use super::uplink::{LARGE_BLOCK, TIMEOUT_FACTOR, Uplink};
 use crate::rate::is_much_faster;
 use crate::wire::{ENTRY_BYTES, Signal};
 use crate::{Block, Want, WantKind};
@@ -27,6 +27,8 @@ pub(super) struct Offers {
     /// The number of offers so far.
     issued: u64,
     pub(super) uplink: Uplink,
+    /// When an upload last ended or timed out. Until then, an offer may have queued behind it.
+    last_upload: Time,
     /// The time until which sent blocks fill the upload limit. More offers would only delay them.
     pub(super) paused_until: Time,
     /// The upload count of each recently offered or sent block.
@@ -145,7 +147,9 @@ impl Offers {
     /// longer timeout.
     pub(super) fn is_in_flight(&self, cid: &Cid, now: Time) -> bool {
         let mut offers = self.members.values().filter_map(|it| it.offers.get(cid));
-        offers.any(|it| !self.open.contains_key(&it.number) && now < it.at + self.uplink.timeout)
+        offers.any(|it| {
+            it.is_sent && !self.open.contains_key(&it.number) && now < it.at + self.uplink.timeout
+        })
     }
 
     pub(super) fn has_any(&self, peer: Peer) -> bool {
@@ -214,6 +218,7 @@ impl Offers {
             None => member.overdue -= 1,
         }
         if let Some(now) = acknowledged {
+            self.last_upload = now;
             self.uplink.on_acknowledged(peer, offer.at, offer.size, now);
         }
     }
@@ -223,7 +228,7 @@ impl Offers {
         let Some(((_, oldest), newest)) = self.oldest().zip(self.newest()) else {
             return Time::ZERO;
         };
-        let timeout = oldest.at + self.uplink.timeout;
+        let timeout = self.expiry(oldest);
         match self.open_bytes < self.uplink.limit() {
             true => newest.until.min(timeout),
             false => timeout,
@@ -245,17 +250,35 @@ impl Offers {
         if is_trial && self.oldest().is_some_and(|(_, it)| is_late(it)) {
             self.uplink.on_timeout();
         }
-        let before = self.open.len();
+        let mut is_congested = false;
         while let Some((peer, offer)) = self.oldest()
-            && offer.at + self.uplink.timeout <= now
+            && self.expiry(offer) <= now
         {
+            if !self.is_idle() {
+                (is_congested, self.last_upload) = (true, now);
+            }
             self.open.remove(&offer.number);
             self.open_bytes -= offer.size;
             self.members.entry(peer).or_default().overdue += 1;
         }
-        if self.open.len() < before {
+        if is_congested {
             self.uplink.on_timeout();
         }
+    }
+
+    /// Returns when the open `offer` times out. On an idle uplink, its member has left it
+    /// unanswered, perhaps by crashing, and gets only the time of one upload.
+    fn expiry(&self, offer: Offer) -> Time {
+        match self.is_idle() {
+            true => offer.at.max(self.last_upload) + self.uplink.timeout / TIMEOUT_FACTOR,
+            false => offer.at + self.uplink.timeout,
+        }
+    }
+
+    /// Returns whether no open offer has been accepted, nor can still be queued on a slow uplink.
+    fn is_idle(&self) -> bool {
+        let offer = |(peer, cid): &(Peer, Cid)| self.members.get(peer)?.offers.get(cid);
+        self.uplink.is_measured() && self.open.values().filter_map(offer).all(|it| !it.is_sent)
     }
 
     /// Forgets the overdue offers of a member that requests more, which shows a message was lost.
@@ -277,10 +300,20 @@ impl Offers {
     }
 
     /// Records a block sent to a member, which may have requested it without an offer.
-    pub(super) fn on_sent(&mut self, peer: Peer, cid: Cid) {
-        match (self.members.get_mut(&peer)).and_then(|it| it.offers.get_mut(&cid)) {
-            Some(offer) => offer.is_sent = true,
-            None => self.count(cid),
+    pub(super) fn on_sent(&mut self, peer: Peer, cid: Cid, now: Time) {
+        let member = self.members.get_mut(&peer);
+        let Some((offer, overdue)) =
+            member.and_then(|it| Some((it.offers.get_mut(&cid)?, &mut it.overdue)))
+        else {
+            return self.count(cid);
+        };
+        offer.is_sent = true;
+        // An offer that timed out early, on an idle uplink, loads the uplink after all.
+        if now < offer.at + self.uplink.timeout
+            && self.open.insert(offer.number, (peer, cid)).is_none()
+        {
+            self.open_bytes += offer.size;
+            *overdue -= 1;
         }
     }
 

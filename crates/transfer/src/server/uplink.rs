@@ -38,7 +38,7 @@ const MIN_SAMPLE: Duration = Duration::from_millis(20);
 /// The offer timeout before the first measurement.
 const FIRST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout, as a multiple of the shortest time from an offer to its acknowledgement.
-const TIMEOUT_FACTOR: u32 = 4;
+pub(super) const TIMEOUT_FACTOR: u32 = 4;
 /// The lifetime of a measurement, as a multiple of the timeout. Links change, so it then restarts.
 const LIFETIME_FACTOR: u32 = 16;
 /// The value of [`Uplink::reliance`] at which members are assumed to forward hardly any blocks.
