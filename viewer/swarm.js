@@ -22,7 +22,10 @@ export class SwarmGrid {
   draw(view) {
     const [{ surface }, { model, cursor }] = [this, view];
     const held = new Map(model.blocks.at(cursor).map((row) => [row.peer, row.value]));
-    const receivers = new Set(model.transfers.at(cursor).map((link) => link.to));
+    // A block that arrives after the last record has no transfer, because its rate is unknown.
+    const inFlight = model.messages.where("fate", "in_flight").at(cursor);
+    const unfinished = inFlight.filter((message) => message.type.toLowerCase() === "block");
+    const receivers = new Set([...model.transfers.at(cursor), ...unfinished].map((row) => row.to));
     const conditions = conditionsAt(view);
     const bands = Math.ceil(Math.sqrt(model.swarm.length) / 5);
     const rows = Math.ceil(model.swarm.length / bands);

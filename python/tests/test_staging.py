@@ -143,6 +143,15 @@ def test_a_large_swarm_is_a_grid_of_its_blocks() -> None:
     assert "green sector" in swarm("files", sized(12, 64)).at(frame.time).svg
 
 
+def test_a_peer_counts_as_receiving_although_the_run_ends_before_its_block_arrives() -> None:
+    film: Any = {"name": "film", "size": "1 MiB", "publishers": 1, "publish_at": 12}
+    film |= {"fetchers": 3, "fetch_at": 14}
+    lab = pg.Scenario(peers=4, network={"up": "100 kB/s"}, content=[film])
+    for duration in (20, 60):
+        replay = lab.but(duration=duration).simulate().replay().presented(picture="blocks")
+        assert "receiving: 3<" in replay.at(18).svg
+
+
 def test_the_picture_of_blocks_can_be_chosen() -> None:
     large = swarm("files", sized(12, 65)).presented(picture="network")
     assert "columns: blocks" in large.presented(picture="blocks").still().svg

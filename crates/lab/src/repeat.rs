@@ -113,7 +113,7 @@ impl Repeatable {
         Ok(first)
     }
 
-    /// Returns an empty log of frames, for a run of many peers that can share files.
+    /// Returns an empty log of frames, for a run of Kademlia or file sharing among many peers.
     ///
     /// It has details if most peers download. Events then cost several times more than logging them,
     /// and a checkpoint is too large to be taken often. With lookups alone, the reverse holds.
@@ -125,8 +125,9 @@ impl Repeatable {
             ..
         } = &self.scenario;
         let is_swarm = content.iter().any(|it| it.fetchers > peers / 2);
-        let shares_files = protocol.as_ref().is_none_or(|it| it.name() == "files");
-        (shares_files && *peers > FEW_PEERS).then(|| FrameLog::new(is_key_record, is_swarm))
+        let is_logged =
+            (protocol.as_ref()).is_none_or(|it| matches!(it.name(), "files" | "kademlia"));
+        (is_logged && *peers > FEW_PEERS).then(|| FrameLog::new(is_key_record, is_swarm))
     }
 
     /// Sets up a repetition at time zero, which records what `focus` needs.

@@ -31,6 +31,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use peerglass_core::codec::Codec;
+use peerglass_core::internal::CxExt;
 use peerglass_core::{Cx, Describe, Fields, Key, Operation, Peer, Protocol};
 
 /// A protocol by which peers find the providers of an item.
@@ -182,7 +183,7 @@ impl<T> Finds<T> {
             return None;
         }
         self.begun = self.begun.wrapping_add(1);
-        cx.step(operation::<P>(self.begun), |step| {
+        cx.link_step(operation::<P>(self.begun), |step| {
             step.named("find").with("thing", thing)
         });
         let find = Find {
@@ -211,7 +212,7 @@ impl<T> Finds<T> {
         let Some(Find { number, asked, .. }) = self.open.remove(&id) else {
             return;
         };
-        cx.step(operation::<P>(id), |step| {
+        cx.link_step(operation::<P>(id), |step| {
             let step = step.named("found").with("holders", &holders[..]);
             step.with("hops", hops).with("asked", asked)
         });
@@ -228,7 +229,7 @@ impl<T> Finds<T> {
         let Some(Find { number, asked, .. }) = self.open.remove(&id) else {
             return;
         };
-        cx.step(operation::<P>(id), |step| {
+        cx.link_step(operation::<P>(id), |step| {
             let step = step.named("not_found").with("why", why);
             step.with("asked", asked)
         });

@@ -23,6 +23,17 @@ fn frames_of_lookups_are_the_same_from_the_log() {
 }
 
 #[test]
+fn frames_of_discovery_by_kademlia_are_the_same_from_the_log() {
+    let text = "title = 't'\nprotocol = 'kademlia'\npeers = 76\nduration = '12 s'
+        join.within = '3 s'\nkademlia.k = 2\nworkload = [
+            { kind = 'announce', count = 5, from = '3 s', until = '5 s' },
+            { kind = 'find', count = 20, from = '5 s', until = '11 s' }]";
+    for seed in seeds(0..sized(1, 10)) {
+        compare(&with_faults(text, seed));
+    }
+}
+
+#[test]
 fn frames_of_a_swarm_are_the_same_from_the_log() {
     for seed in seeds(0..sized(1, 10)) {
         compare(&scenario(seed, sized(20, 74)));
@@ -60,7 +71,11 @@ fn scenario(seed: u64, fetchers: u64) -> Scenario {
             publish_at = '4 s'\nfetch_at = '6 s'\nswarm = true\norder = 'rarest-first'"
         );
     }
-    let scenario = Scenario::parse(&text, "t.toml".as_ref()).unwrap();
+    with_faults(&text, seed)
+}
+
+fn with_faults(text: &str, seed: u64) -> Scenario {
+    let scenario = Scenario::parse(text, "t.toml".as_ref()).unwrap();
     let (most, byzantine) = (4, true);
     let scenario = Drawing { most, byzantine }.draw(&scenario, seed);
     println!("{}", scenario.to_toml().unwrap());

@@ -15,7 +15,7 @@ use super::build::{ReplayError, Selection};
 use super::drawings::Picture;
 use super::model::{FEW_PEERS, LATEST_NOTES, Replay};
 use super::staging::xor_tree::Tree;
-use super::tables::{Cursor, Fate, Job, Row, State, StateValue};
+use super::tables::{Cursor, Fate, Row, State, StateValue};
 use crate::topology::{Node, Topology};
 use crate::{RunHeader, View};
 
@@ -112,11 +112,7 @@ impl LoggedReplay {
     }
 
     fn add_all_tables(&mut self, cursor: Cursor, changes: Changes<'_>) -> Option<()> {
-        // The sources of a download are drawn as contacts too.
-        let mut operations = self.replay.operations.iter();
-        if self.is_operation
-            || operations.any(|it| it.job == Some(Job::Fetch) && it.is_active(cursor))
-        {
+        if self.is_operation {
             return None;
         }
         let mut topology = Topology::new();

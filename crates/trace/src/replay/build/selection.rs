@@ -133,7 +133,7 @@ pub(super) enum Problem {
     NotRecorded { start: f64, end: f64 },
     #[error(
         "the selected records have no operation `{}`: write its name like p7:kad#1 or `ask 3`; \
-         the replay's table `operations` lists them",
+         the table `operations` of a replay lists those of its window",
         Shortened(.0)
     )]
     NoOperation(String),

@@ -38,8 +38,9 @@ pub(super) const CONDITIONS: [(&str, &str, &str); 4] = [
 
 /// The state fields whose peers are not drawn as links: they are not overlay links, or only follow
 /// the ring and would hide Chord's fingers.
-const NO_LINKS: [&str; 5] = [
+const NO_LINKS: [&str; 6] = [
     "shortlist",
+    "sources",
     "suspected",
     "dead",
     "successors",

@@ -12,7 +12,7 @@ use super::svg::{Font, Pen, Point, Svg};
 use crate::colours::{self, DATA, FAINT, MUTED};
 use crate::replay::drawings::Picture;
 use crate::replay::model::Replay;
-use crate::replay::tables::{LinkKind, State, StateValue};
+use crate::replay::tables::{Fate, LinkKind, State, StateValue};
 
 const MAX_ROWS: usize = 2000;
 const MAX_HEIGHT: f64 = 600.0;
@@ -50,12 +50,7 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
     if members.is_empty() {
         return TOP;
     }
-    let transfers = scene
-        .frame
-        .links
-        .iter()
-        .filter(|it| it.kind == LinkKind::Transfer);
-    let receivers = BTreeSet::from_iter(transfers.map(|it| it.to));
+    let receivers = receivers(scene);
     let shown = Vec::from_iter(sample(members, MAX_ROWS).copied());
     let bands = ((shown.len() as f64).sqrt() / 5.0).ceil();
     let rows = shown.len().div_ceil(bands as usize);
@@ -104,6 +99,16 @@ pub(super) fn draw(scene: &Scene<'_>, svg: &mut Svg) -> f64 {
         (Some(RECEIVING), format!("receiving: {}", receivers.len())),
     ];
     svg.legend(legend, TOP + height + 32.0)
+}
+
+/// Returns the peers to which a block is on its way. One that arrives after the replay's last record
+/// has no transfer, because its rate is unknown.
+fn receivers(scene: &Scene<'_>) -> BTreeSet<u32> {
+    let transfers = (scene.frame.links.iter()).filter(|it| it.kind == LinkKind::Transfer);
+    let unfinished = (scene.frame.messages.iter())
+        .filter(|it| it.fate == Fate::InFlight && it.r#type.eq_ignore_ascii_case("block"));
+    let receivers = transfers.map(|it| it.to);
+    receivers.chain(unfinished.map(|it| it.to)).collect()
 }
 
 fn strip(view: &PeerView<'_>, (mut x, y): Point, size: Point, svg: &mut Svg) {
