@@ -120,6 +120,73 @@ def test_the_sides_of_a_long_partition_merge(protocol: str, seed: int) -> None:
     assert found(lab, seed, 0, 600 + recovery_time(protocol)) == 1
 
 
+CROWD = 80
+OUTAGES: dict[str, Any] = {
+    "cut": ({"bootstrap": [0]}, pg.partition([0], until=15)),
+    "crash": ({"bootstrap": [0]}, pg.crash(0, at=0.01, back=15)),
+    "halves": ({"bootstrap": [0, 1], "contacts": 1}, pg.partition(range(0, CROWD, 2), until=30)),
+}
+
+
+@pytest.mark.parametrize("seed", seeds(range(sized(1, 20))))
+@pytest.mark.parametrize("outage", OUTAGES)
+@pytest.mark.parametrize("protocol", ["flood", "plumtree", "cyclon"])
+def test_a_crowd_that_waits_for_a_bootstrap_peer_forms_one_overlay(
+    protocol: str, outage: str, seed: int
+) -> None:
+    # The crowd is larger than that peer's view, so its members displace each other there.
+    join, fault = OUTAGES[outage]
+    lab = pg.Scenario(protocol=protocol, peers=CROWD, duration=300, join=join, watch=True)
+    summary = lab.but(faults=[fault]).simulate(seed, capture="off").summary
+    assert summary["watched"]["graph"]["parts"] == 1
+
+
+@pytest.mark.parametrize("seed", seeds(range(1, sized(2, 21))))
+def test_two_kademlia_networks_with_full_buckets_merge_everywhere(seed: int) -> None:
+    join, fault = OUTAGES["halves"]
+    lab = pg.Scenario(protocol="kademlia", peers=CROWD, duration=60, join=join, faults=[fault])
+    assert found(lab, seed, 0, 2 * recovery_time("kademlia")) == 1
+
+
+@pytest.mark.parametrize("within", [0, 20])
+@pytest.mark.parametrize("keep_state", [True, False])
+def test_swim_recovers_after_all_its_members_have_restarted(keep_state: bool, within: int) -> None:
+    crash: Any = {"kind": "crash", "at": 30, "for": 30, "within": within, "keep_state": keep_state}
+    lab = pg.Scenario(protocol="swim", peers=6, duration=140, fault=[crash])
+    assert lab.simulate(capture="off").summary["measures"]["right_views"] == 6
+
+
+@pytest.mark.parametrize("seed", seeds(range(sized(1, 20))))
+@pytest.mark.parametrize("outage", [20, 24])
+def test_a_swarm_survives_an_outage_of_its_publisher_within_the_timeout(
+    outage: int, seed: int
+) -> None:
+    film: Any = {"name": "film", "size": "2 MiB", "publishers": 1, "publishers_from": [0]}
+    film |= {"publish_at": 15, "fetchers": 9, "fetch_at": 20}
+    lab = pg.Scenario(
+        peers=10,
+        duration=400,
+        network={"up": "100 kB/s"},
+        content=[film | {"swarm": True, "order": "rarest-first"}],
+        faults=[pg.crash(0, at=25, back=25 + outage)],
+    )
+    assert {it["result"] for it in lab.simulate(seed, capture="off").downloads} == {"complete"}
+
+
+def test_a_swarm_that_waits_at_a_slow_publisher_finds_a_fast_one_that_returns() -> None:
+    film: Any = {"name": "film", "size": "50 MiB", "publishers": 2, "publishers_from": [0, 1]}
+    film |= {"publish_at": 15, "fetchers": 4, "fetch_at": 20}
+    lab = pg.Scenario(
+        peers=6,
+        duration=120,
+        network={"up": "20 MB/s"},
+        content=[film | {"swarm": True, "order": "rarest-first"}],
+        faults=[pg.throttle(0, up="300 kB/s"), pg.partition([1], at=12, until=45)],
+    )
+    # The slow publisher alone needs 175 s.
+    assert lab.simulate(capture="off").summary["contents"][0]["whole"] == 4
+
+
 @pytest.mark.parametrize("since", [0, 30])
 @pytest.mark.parametrize("protocol", DISCOVERY)
 def test_every_operation_ends_although_no_peer_answers(protocol: str, since: int) -> None:

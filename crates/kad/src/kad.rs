@@ -344,7 +344,7 @@ impl Kad {
                 matches!(response, Response::Stored { .. }),
                 cx,
             ),
-            Purpose::Bootstrap => self.probe_neighbours(response.closer(), cx),
+            Purpose::Knock => self.probe_neighbours(response.closer(), cx),
             Purpose::Replicate | Purpose::Probe | Purpose::Check => {}
         }
     }

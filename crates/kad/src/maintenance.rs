@@ -30,6 +30,10 @@
 //! therefore sends a FIND_NODE for its own key to each bootstrap peer that is not a contact. Traces
 //! record this query as `knock`. It then probes the unknown peers in the response.
 //!
+//! That merges the two networks only near those peers. Elsewhere, buckets stay full of contacts from
+//! one side, and peers of the other side appear only in the replacement cache. A peer therefore
+//! sends the same query to its newest replacement.
+//!
 //! ```text
 //!   one half   ● ● ● ● ── query ──▶ ○ ○ ○ ○   the other
 //!                    ◀── closest to ● ── ○
@@ -306,19 +310,18 @@ impl Kad {
             return self.rejoin(cx);
         }
         self.check_silent(cx);
-        self.query_bootstrap(cx);
+        self.query_strangers(cx);
         self.refresh_buckets(cx);
         self.arm_refresh(cx);
     }
 
-    /// Asks each bootstrap peer that is not a contact for the peers closest to this one.
-    fn query_bootstrap(&mut self, cx: &mut Cx<'_, Self>) {
-        let unknown: Vec<Peer> = self
-            .bootstrap()
-            .iter()
-            .copied()
-            .filter(|peer| !self.table.contains(*peer, cx.acquaintances()))
-            .collect();
+    /// Asks each bootstrap peer that is not a contact, and the newest replacement, for the peers
+    /// closest to this one.
+    fn query_strangers(&mut self, cx: &mut Cx<'_, Self>) {
+        let mut unknown = self.bootstrap().to_vec();
+        unknown.retain(|peer| !self.table.contains(*peer, cx.acquaintances()));
+        let replacement = self.table.replacements().last();
+        unknown.extend(replacement.filter(|peer| !self.bootstrap().contains(peer)));
         for peer in unknown {
             if self.requests.len() < cx.config().outstanding && peer != cx.me() {
                 cx.step(MAINTENANCE, |step| step.named("knock").with("peer", peer));
@@ -327,14 +330,14 @@ impl Kad {
                     Request::FindNode {
                         target: Target::Peer(cx.me()),
                     },
-                    Purpose::Bootstrap,
+                    Purpose::Knock,
                     cx,
                 );
             }
         }
     }
 
-    /// Handles the response to `query_bootstrap`: probes the unknown peers whose buckets have room.
+    /// Handles the response to `query_strangers`: probes the unknown peers whose buckets have room.
     pub(crate) fn probe_neighbours(&mut self, closer: &[Peer], cx: &mut Cx<'_, Self>) {
         for peer in closer {
             // Being listed in a response does not prove liveness, so skip `see` for contacts.

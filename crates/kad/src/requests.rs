@@ -38,9 +38,9 @@ pub(crate) enum Purpose {
     Probe,
     /// A liveness check of a contact.
     Check,
-    /// A query to a bootstrap peer for this peer's neighbours, to heal a partition (see
+    /// A query to a peer that is no contact for this peer's neighbours, to heal a partition (see
     /// `maintenance`).
-    Bootstrap,
+    Knock,
 }
 
 /// The unanswered requests of one peer.

@@ -301,7 +301,7 @@ impl Kad {
                 self.advance(running, cx);
             }
             Purpose::Store(number) => self.on_store_response(number, request.peer, false, cx),
-            Purpose::Replicate | Purpose::Probe | Purpose::Check | Purpose::Bootstrap => {}
+            Purpose::Replicate | Purpose::Probe | Purpose::Check | Purpose::Knock => {}
         }
     }
 

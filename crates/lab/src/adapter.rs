@@ -63,6 +63,9 @@ pub trait Adapter: Sized + Send + Sync + 'static {
     /// True if the protocol accepts the file-sharing workloads, such as `publish` and `fetch`.
     const HAS_FILE_WORKLOADS: bool = Self::SHARES_FILES;
 
+    /// True if a peer joins again after every restart, and not only after it has lost its disk.
+    const JOINS_AT_RESTART: bool = false;
+
     /// The protocol's model checker, if it has one.
     const SEARCH: Option<Searcher> = None;
 

@@ -77,14 +77,15 @@ impl<'a, S: Adapter> FaultScheduler<'a, S> {
     ) -> Result<(), ControlError> {
         let fault = match what {
             PeerStrike::Crash => PeerFault::Crash,
-            PeerStrike::Restart { fresh: false } => PeerFault::Restart { fresh: None },
-            PeerStrike::Restart { fresh: true } => {
-                let fresh = Some(Box::new((
-                    self.adapter.peer(simulation.config(), peer),
-                    self.adapter.host(self.operations, peer),
-                )));
+            PeerStrike::Restart { fresh } => {
+                let fresh = fresh.then(|| {
+                    Box::new((
+                        self.adapter.peer(simulation.config(), peer),
+                        self.adapter.host(self.operations, peer),
+                    ))
+                });
                 simulation.fault_at(at, peer, PeerFault::Restart { fresh })?;
-                return match rejoin_command(self.adapter, self.plan, peer, at) {
+                return match rejoin_command(self.adapter, self.plan, (peer, what), at) {
                     Some(command) => simulation.command_at(at, peer, command),
                     None => Ok(()),
                 };
@@ -108,15 +109,18 @@ impl<'a, S: Adapter> FaultScheduler<'a, S> {
     }
 }
 
-/// Returns the command with which a peer rejoins at `at` after it has lost its state, through the
-/// contacts of its first join. The first peer had none and would stay isolated, so it gets its
+/// Returns the command with which a peer rejoins at `at`, if `what` restarts it without contacts. It
+/// has those of its first join. The first peer had none and would stay isolated, so it gets its
 /// *followers*, the peers that join through it.
 pub(crate) fn rejoin_command<S: Adapter>(
     adapter: &S,
     plan: &Schedule<CommandOf<S>>,
-    peer: Peer,
+    (peer, what): (Peer, &PeerStrike),
     at: Time,
 ) -> Option<CommandOf<S>> {
+    if !matches!(what, PeerStrike::Restart { fresh } if *fresh || S::JOINS_AT_RESTART) {
+        return None;
+    }
     let joins = &plan.joins;
     let first = joins.get(peer.index()).map_or(&[][..], |it| &it.contacts);
     if !first.is_empty() {

@@ -135,8 +135,7 @@ impl<S: Subject> Live for LiveRun<S> {
                     _ => Action::Down,
                 };
                 actions.push((*at, *peer, action));
-                if matches!(what, PeerStrike::Restart { fresh: true })
-                    && let Some(command) = rejoin_command(&self.adapter, &self.plan, *peer, *at)
+                if let Some(command) = rejoin_command(&self.adapter, &self.plan, (*peer, what), *at)
                 {
                     actions.push((*at, *peer, Action::Ask(Box::new(command))));
                 }

@@ -92,6 +92,11 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     /// thread.
     const SENDS_BULK: bool = false;
 
+    /// True if a peer that restarts with its disk is given its bootstrap peers again, because the
+    /// protocol saves other state but no contacts.
+    #[doc(hidden)]
+    const JOINS_AT_RESTART: bool = false;
+
     /// A faster model checker. Set it to `Some(search::of::<Self>)` if the protocol's states
     /// can be compared ([`crate::search`]).
     const SEARCH: Option<Searcher> = None;

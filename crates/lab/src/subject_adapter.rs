@@ -62,6 +62,7 @@ impl<S: Subject> Adapter for SubjectAdapter<S> {
     type Operations = Vec<Asked>;
 
     const NAME: &'static str = S::NAME;
+    const JOINS_AT_RESTART: bool = S::JOINS_AT_RESTART;
     const SEARCH: Option<Searcher> = match S::SEARCH {
         None => Some(by_history::<S>),
         own => own,

@@ -31,7 +31,7 @@
 use core::time::Duration;
 
 use peerglass_core::internal::CxExt;
-use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol, Show};
+use peerglass_core::{Cx, Describe, Fields, Operation, Peer, Protocol, Show, Time};
 
 use crate::discovery::Parameter;
 use crate::rejoin::Rejoin;
@@ -93,6 +93,16 @@ pub struct HyParView {
     /// The entries sent in the last shuffle. They are evicted first from a full passive view.
     last_shuffled: Vec<Peer>,
     rejoin: Rejoin,
+    /// The contact that has not answered the first `Join`, and the time from which that counts as
+    /// lost.
+    first_join: Option<(Peer, Time)>,
+    /// Whether a silent bootstrap peer has answered since the last heartbeat, while this peer had
+    /// other neighbours.
+    is_rejoining: bool,
+    /// The first neighbours that joining again has yielded. They may be the only links between two
+    /// parts of the overlay, so others are evicted for them. They fill at most half of the active
+    /// view, because the other half keeps the peer's own part attached.
+    bridges: Vec<Peer>,
     /// The number of `Disconnect` messages from non-neighbours since the last heartbeat.
     stale_disconnects: u32,
 }
@@ -104,6 +114,8 @@ struct Link {
     missed: u32,
 }
 
+/// The time after which an unanswered `Join` counts as lost.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of missed heartbeats after which a neighbour is dropped.
 const MAX_MISSED: u32 = 3;
 /// The maximum number of `Disconnect` messages from non-neighbours that start a search for
@@ -200,6 +212,11 @@ impl Protocol for HyParView {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
+        if self.is_silent_bootstrap(from, cx) && !self.active.is_empty() {
+            self.is_rejoining = true;
+            self.bridges.clear();
+        }
+        self.first_join.take_if(|(contact, _)| *contact == from);
         let is_back = self.rejoin.answered(from);
         match message {
             Message::Join => {
@@ -219,8 +236,11 @@ impl Protocol for HyParView {
                 }
             }
             Message::Accept | Message::Ping => {
-                if is_back {
-                    // This may be the only link between two parts of the overlay.
+                let is_bridge = self.is_rejoining
+                    && !self.is_neighbour(from)
+                    && self.bridges.len() < cx.config().active as usize / 2;
+                self.bridges.extend(is_bridge.then_some(from));
+                if is_back || is_bridge {
                     self.make_room(from, cx);
                 }
                 if self.has_room(from, cx) {
@@ -243,7 +263,7 @@ impl Protocol for HyParView {
         match timer {
             Timer::Ping => {
                 cx.wake_in(ping, Timer::Ping);
-                self.stale_disconnects = 0;
+                (self.stale_disconnects, self.is_rejoining) = (0, false);
                 let missed = self.active.iter().filter(|link| link.missed >= MAX_MISSED);
                 for peer in missed.map(|link| link.peer).collect::<Vec<_>>() {
                     self.evict(peer, cx);
@@ -254,7 +274,7 @@ impl Protocol for HyParView {
                     cx.send(link.peer, Message::Ping);
                 }
                 for peer in self.rejoin.on_period() {
-                    cx.send(peer, Message::Neighbour { alone: true });
+                    self.ask(peer, true, cx);
                 }
                 self.request_neighbours(cx);
             }
@@ -301,6 +321,7 @@ impl HyParView {
         if let Some(contact) = cx.rng().pick(&self.passive).copied() {
             cx.send(contact, Message::Join);
             self.rejoin.await_answer(contact);
+            self.first_join = Some((contact, cx.now() + JOIN_TIMEOUT));
         }
     }
 
@@ -333,11 +354,11 @@ impl HyParView {
         cx.send(peer, Message::Accept);
     }
 
-    /// Evicts a random neighbour if the active view has no slot for `peer`.
+    /// Evicts a random neighbour other than a bridge, if the active view has no slot for `peer`.
     fn make_room(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         if !self.has_room(peer, cx) {
-            let at = cx.rng().index(self.active.len());
-            let other = self.active[at].peer;
+            let others = Vec::from_iter(self.iter().filter(|it| !self.bridges.contains(it)));
+            let other = others[cx.rng().index(others.len())];
             self.evict(other, cx);
             cx.send(other, Message::Disconnect);
             self.add_passive(&[other], cx);
@@ -359,6 +380,7 @@ impl HyParView {
     fn evict(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         let before = self.active.len();
         self.active.retain(|link| link.peer != peer);
+        self.bridges.retain(|bridge| *bridge != peer);
         if self.active.len() < before {
             cx.link_step(LINKS, |step| step.named("evict").with("peer", peer));
             cx.emit(Event::Down(peer));
@@ -401,10 +423,25 @@ impl HyParView {
         let at = cx.rng().index(self.passive.len());
         let peer = self.passive.swap_remove(at);
         let alone = self.active.is_empty();
-        cx.send(peer, Message::Neighbour { alone });
+        self.ask(peer, alone, cx);
+    }
+
+    /// Asks `peer` to become a neighbour. A silent bootstrap peer is asked for a whole join,
+    /// because the next peer that arrives there may displace a single link.
+    fn ask(&mut self, peer: Peer, alone: bool, cx: &mut Cx<'_, Self>) {
+        if self.is_silent_bootstrap(peer, cx) {
+            cx.send(peer, Message::Join);
+        } else {
+            cx.send(peer, Message::Neighbour { alone });
+        }
         if alone {
             self.rejoin.await_answer(peer);
         }
+    }
+
+    fn is_silent_bootstrap(&self, peer: Peer, cx: &Cx<'_, Self>) -> bool {
+        let is_lost = |(contact, timeout)| contact == peer && timeout <= cx.now();
+        self.first_join.is_some_and(is_lost) || self.rejoin.retries_bootstrap(peer)
     }
 
     /// Handles `ForwardJoin`: forwards it, or accepts the new peer at the end of the walk.

@@ -77,6 +77,9 @@ pub struct Neighbours {
     /// Peers to try when a neighbour is needed.
     candidates: Vec<Peer>,
     rejoin: Rejoin,
+    /// The neighbour through which this peer last joined again. That link may be the only one
+    /// between two parts of the graph, so it is built anew if a newcomer displaces it.
+    bridge: Option<Peer>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -143,12 +146,12 @@ impl Protocol for Neighbours {
     }
 
     fn on_message(&mut self, from: Peer, message: Message, cx: &mut Cx<'_, Self>) {
-        self.rejoin.answered(from);
+        let is_back = self.rejoin.answered(from);
         let others = match message {
             Message::Connect { alone } => {
                 let others = self.others(from, MAX_LIST_LEN, cx);
-                if alone && self.iter().all(|known| known != from) {
-                    self.make_room(cx);
+                if alone {
+                    self.make_room(from, cx);
                 }
                 let answer = if self.admit(from, cx) {
                     Message::Accept { others }
@@ -158,11 +161,16 @@ impl Protocol for Neighbours {
                 return cx.send(from, answer);
             }
             Message::Accept { others } => {
+                if is_back {
+                    self.make_room(from, cx);
+                    self.bridge = Some(from);
+                }
                 self.admit(from, cx);
                 others
             }
             Message::Refuse { others } => {
-                self.evict(from, cx);
+                // The sender is full, and a crowd may be waiting for it.
+                self.displace(from, others.first().copied().unwrap_or(from), cx);
                 others
             }
             Message::Ping { others } => {
@@ -249,9 +257,18 @@ impl Neighbours {
     /// Drops a neighbour that is silent or unreachable.
     fn on_failure(&mut self, peer: Peer, cx: &mut Cx<'_, Self>) {
         self.evict(peer, cx);
+        self.bridge.take_if(|it| *it == peer);
         self.rejoin.await_answer(peer);
         if self.links.is_empty() {
             self.add_candidates(self.rejoin.bootstrap(), cx);
+        }
+    }
+
+    /// Drops a live neighbour. If that was the bridge, the next leads to `instead`.
+    fn displace(&mut self, peer: Peer, instead: Peer, cx: &mut Cx<'_, Self>) {
+        self.evict(peer, cx);
+        if self.bridge.take_if(|it| *it == peer).is_some() && instead != cx.me() {
+            self.rejoin.await_answer(instead);
         }
     }
 
@@ -301,12 +318,12 @@ impl Neighbours {
         }
     }
 
-    /// Drops a random neighbour if there is no free slot.
-    fn make_room(&mut self, cx: &mut Cx<'_, Self>) {
-        if self.links.len() >= cx.config().most as usize {
+    /// Drops a random neighbour if there is no slot for `newcomer`.
+    fn make_room(&mut self, newcomer: Peer, cx: &mut Cx<'_, Self>) {
+        if self.links.len() >= cx.config().most as usize && self.iter().all(|it| it != newcomer) {
             let at = cx.rng().index(self.links.len());
             let peer = self.links[at].peer;
-            self.evict(peer, cx);
+            self.displace(peer, peer, cx);
             let others = self.others(peer, MAX_LIST_LEN, cx);
             cx.send(peer, Message::Refuse { others });
         }

@@ -55,6 +55,11 @@ impl Rejoin {
         all.filter(|peer| !self.is_retried(*peer)).collect()
     }
 
+    /// Returns whether `peer` is a bootstrap peer with a backoff.
+    pub(crate) fn retries_bootstrap(&self, peer: Peer) -> bool {
+        self.bootstrap.contains(&peer) && self.is_retried(peer)
+    }
+
     /// Schedules attempts to reach `peer`, which has failed or has just been asked to admit this
     /// peer. They go on until it has [answered](Self::answered).
     pub(crate) fn await_answer(&mut self, peer: Peer) {

@@ -116,14 +116,20 @@ fn simulator_only_features_are_refused_by_name() {
 }
 
 #[test]
-fn a_peer_joins_again_only_if_it_restarts_without_state() {
-    for keep_state in [false, true] {
+fn a_peer_joins_again_only_if_it_restarts_without_contacts() {
+    // SWIM saves no contacts.
+    let cases = [
+        ("flood", false, true),
+        ("flood", true, false),
+        ("swim", true, true),
+    ];
+    for (protocol, keep_state, joins) in cases {
         let text = format!(
-            "protocol = 'swim'\npeers = 3\nduration = '30 s'\n[[fault]]\nkind = 'crash'\n\
+            "protocol = '{protocol}'\npeers = 3\nduration = '30 s'\n[[fault]]\nkind = 'crash'\n\
              who.range = '1..2'\nat = '20 s'\nfor = '1 s'\nkeep_state = {keep_state}"
         );
         let scenario = Scenario::parse(&text, "real.toml".as_ref()).unwrap();
         let (.., last) = scenario.live(1).unwrap().deeds().pop().unwrap();
-        assert_eq!(matches!(last, Action::Ask(_)), !keep_state);
+        assert_eq!(matches!(last, Action::Ask(_)), joins);
     }
 }

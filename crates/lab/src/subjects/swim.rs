@@ -46,6 +46,7 @@ impl Subject for Group {
     type Protocol = Swim;
 
     const NAME: &'static str = "swim";
+    const JOINS_AT_RESTART: bool = true;
     const SEARCH: Option<Searcher> = Some(search::of::<Self>);
 
     fn mistake(&self, _: &Scenario) -> Option<(&'static str, String)> {
