@@ -157,9 +157,9 @@ def test_swim_recovers_after_all_its_members_have_restarted(keep_state: bool, wi
 
 
 @pytest.mark.parametrize("seed", seeds(range(sized(1, 20))))
-@pytest.mark.parametrize("outage", [20, 24])
-def test_a_swarm_survives_an_outage_of_its_publisher_within_the_timeout(
-    outage: int, seed: int
+@pytest.mark.parametrize("outages", [{25: 45}, {25: 49}, {25: 40, 50: 65}, {25: 35, 42: 62}])
+def test_a_swarm_survives_outages_of_its_publisher_within_the_timeout(
+    outages: dict[int, int], seed: int
 ) -> None:
     film: Any = {"name": "film", "size": "2 MiB", "publishers": 1, "publishers_from": [0]}
     film |= {"publish_at": 15, "fetchers": 9, "fetch_at": 20}
@@ -168,7 +168,7 @@ def test_a_swarm_survives_an_outage_of_its_publisher_within_the_timeout(
         duration=400,
         network={"up": "100 kB/s"},
         content=[film | {"swarm": True, "order": "rarest-first"}],
-        faults=[pg.crash(0, at=25, back=25 + outage)],
+        faults=[pg.crash(0, at=at, back=back) for at, back in outages.items()],
     )
     assert {it["result"] for it in lab.simulate(seed, capture="off").downloads} == {"complete"}
 

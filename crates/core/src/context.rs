@@ -169,7 +169,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
 
     /// Like [`Cx::step`], for a step that changes the topology (the graph of which peer knows
     /// which): `admit`, `replace`, `evict`, `resume` or `block`. See
-    /// [`Protocol::REPORTS_TOPOLOGY`]. The log of frames also needs `begin`, `done` and `fetch`.
+    /// [`Protocol::REPORTS_TOPOLOGY`]. The log of frames also needs an operation's start and end.
     pub(crate) fn link_step(&mut self, operation: Operation, build: impl FnOnce(Step) -> Step) {
         if self.watches_step(operation) || self.sink.watches_links() {
             self.push_step(operation, build);

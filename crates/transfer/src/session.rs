@@ -20,6 +20,9 @@ use crate::{Config, FetchError, FetchSummary};
 const MAX_POSTPONEMENT: u32 = 10;
 /// The least pause between the searches of a fetch that waits for its turn, in [`Config::retry`]s.
 const WAITING_SEARCH_PAUSE: u32 = 10;
+/// The least number of retries in [`Config::patience_alone`], so that a source that is back for a
+/// while is noticed.
+const RETRIES_ALONE: u32 = 6;
 /// The cost of a certain duplicate, in block times. A move that causes one must save this much.
 const DUPLICATE_COST: u64 = 2;
 
@@ -57,8 +60,8 @@ pub(crate) struct Session {
     /// The last time that a retry searched for sources, or else the start.
     searched: Time,
     sourceless_since: Option<Time>,
-    /// The time of the next periodic progress check.
-    check: Time,
+    /// The time of the last periodic progress check, or else the start.
+    checked: Time,
     retry_interval: Duration,
 }
 
@@ -93,7 +96,7 @@ impl Session {
             wantlist_resent: now,
             searched: now,
             sourceless_since: Some(now),
-            check: now + config.retry,
+            checked: now,
             retry_interval: config.retry,
         }
     }
@@ -304,7 +307,13 @@ impl Session {
 
     /// Returns the time of the next progress check.
     pub(crate) fn due(&self, config: &Config) -> Time {
-        self.check.min(self.deadline(config))
+        self.next_check(config).min(self.deadline(config))
+    }
+
+    fn next_check(&self, config: &Config) -> Time {
+        let alone = (config.patience_alone / RETRIES_ALONE).max(config.retry);
+        let most = self.sourceless_since.map_or(Duration::MAX, |_| alone);
+        self.checked + self.retry_interval.min(most)
     }
 
     /// Returns the time at which the fetch fails, unless it makes progress.
@@ -321,7 +330,7 @@ impl Session {
         if now >= self.deadline(config) {
             return Verdict::Fail(self.failure(now));
         }
-        if now < self.check {
+        if now < self.next_check(config) {
             return Verdict::Continue;
         }
         let idle = self.is_idle(now, config);
@@ -332,9 +341,7 @@ impl Session {
         } else {
             config.retry
         };
-        // The last retry leaves just the time for an answer.
-        let last = self.deadline(config) - config.answer_default;
-        self.check = (now + self.retry_interval).min(if last > now { last } else { Time::MAX });
+        self.checked = now;
         if stuck || idle {
             Verdict::Retry
         } else {
