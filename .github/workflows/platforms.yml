@@ -13,7 +13,7 @@ permissions:
   contents: read
 
 env:
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUSTUP_TOOLCHAIN: "1.100"
 
 jobs:
   build:
@@ -42,6 +42,10 @@ jobs:
       - name: Allow the namespaces of the journeys
         if: runner.os == 'Linux'
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - uses: actions/setup-node@v5
+        if: matrix.also == 'pyodide'
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         if: matrix.also == 'pyodide'
       - run: cargo xtask dist --profile ${{ inputs.profile }} ${{ matrix.target }} ${{ matrix.also }}

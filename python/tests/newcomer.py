@@ -31,8 +31,9 @@ CONTAINED = ["unshare", "--pid", "--kill-child", "--mount-proc", "timeout", "280
 CARGO = f"""
 [ "$1" = run ] || exec "{shutil.which("cargo")}" --offline "$@"
 grep -q '^peerglass-workbench = ' Cargo.toml
+printf -- '-Ldependency=%s\\n' "{BUILT}"/build/*/*/out >../folders
 [ rumour -nt src/main.rs ] || rustc --edition 2024 -D warnings src/main.rs -o rumour \\
-    -L "dependency={BUILT}/deps" --extern "peerglass_workbench={WORKBENCH}"
+    @../folders --extern "peerglass_workbench={WORKBENCH}"
 shift
 [ "$1" != -- ] || shift
 exec ./rumour "$@"

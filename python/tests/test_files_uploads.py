@@ -99,6 +99,12 @@ def test_files_arrive_whole_and_are_reported_once_in_order(node: files.BlockingF
     ]
 
 
+def test_a_form_may_have_a_large_file_and_very_many_fields(node: files.BlockingFiles) -> None:
+    parts = [*[("", b"")] * 1100, ("film", CONTENT * 20)]
+    assert post(node.collect(FOLDER).link, form(*parts))[0] == 200
+    assert saved() == dict(parts[-1:])
+
+
 def test_a_form_may_be_cut_into_pieces_anywhere(node: files.BlockingFiles) -> None:
     parts = [("a", b"\r\n-"), ("b", b"--\r")]
     body = form(*parts)

@@ -5,7 +5,7 @@ import tempfile
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile
 
-from targets import PYODIDE, PYODIDE_FLAGS, conda_rust
+from targets import CARGO_FLAGS, PYODIDE, PYODIDE_FLAGS, conda_rust
 from tools import DIR, RELEASE, STEM, alias, conda, maturin, run
 
 WHEEL = RELEASE / f"{STEM}-cp311-abi3-{PYODIDE.tag}.whl"
@@ -34,7 +34,7 @@ SMALL = {
 
 def build() -> None:
     RELEASE.mkdir(parents=True, exist_ok=True)
-    flags = ["--locked", "--no-default-features", "--profile", "release"]
+    flags = [*CARGO_FLAGS, "--no-default-features", "--profile", "release"]
     flags += ["--target", PYODIDE.triple, "--target-dir", DIR / "build"]
     flags += ["--config", "profile.release.opt-level=3"]
     for crate, level in SMALL.items():

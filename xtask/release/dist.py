@@ -9,7 +9,7 @@ from pathlib import Path
 
 import browser_wheel
 import sources
-from targets import AVAILABLE, HOST, TARGETS, mingw, rust, validate
+from targets import AVAILABLE, CARGO_FLAGS, HOST, TARGETS, mingw, rust, validate
 from tools import DIR, NOTICES, RELEASE, ROOT, STEM, alias, maturin, pypi, run
 
 MAX_WHEEL_BYTES = 40_000_000
@@ -45,7 +45,7 @@ def build(name: str, profile: str) -> Path:
     """Builds the wheel of a target, and returns its program."""
     triple, tag = TARGETS[name]
     env = environment(name)
-    flags = ["--locked", "--profile", profile, "--target", triple, "--target-dir", DIR / "build"]
+    flags = [*CARGO_FLAGS, "--profile", profile, "--target", triple, "--target-dir", DIR / "build"]
     # maturin then refuses a module that needs a newer glibc or any other library.
     audit = ["--compatibility", MANYLINUX, "--auditwheel=check"] if "linux" in name else []
     run(maturin(), "build", *flags, *audit, "--out", RELEASE, env=env)

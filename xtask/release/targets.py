@@ -42,8 +42,11 @@ PYODIDE = Target("wasm32-unknown-emscripten", "pyemscripten_2025_0_wasm32")
 # the dollar signs in Rust's default symbol names.
 PYODIDE_FLAGS = "-Crelocation-model=pic -Csymbol-mangling-version=v0"
 
-# The first version from 1.95 on for which conda-forge has a standard library for macOS.
+# Where rustup lacks a target, and for Pyodide. It is older than the workspace's `rust-version`,
+# because not every mirror of conda-forge has that. Only tests may therefore use newer features.
 _CONDA_RUST = "1.96.0"
+# For every build whose compiler may be that one.
+CARGO_FLAGS = ["--locked", "--ignore-rust-version"]
 
 
 def validate(names: list[str]) -> None:

@@ -4,7 +4,7 @@ Build scripts compile C, which needs each system's headers. A type check never r
 scripts that write empty files replace the C compiler and the archiver.
 """
 
-from targets import TARGETS, rust
+from targets import CARGO_FLAGS, TARGETS, rust
 from tools import DIR, run, script
 
 COMPILER = """\
@@ -33,7 +33,7 @@ def check(triple: str) -> None:
     }
     # These cover the libraries of a release. Native builds start with `xtask`.
     packages = [f"--package={name}" for name in ("peerglass", "peerglass-py", "xtask")]
-    flags = ["--quiet", "--locked", "--keep-going", "--all-features", "--target-dir", folder]
+    flags = [*CARGO_FLAGS, "--quiet", "--keep-going", "--all-features", "--target-dir", folder]
     run(env["CARGO"], "check", *packages, *flags, "--target", triple, env=env)
 
 

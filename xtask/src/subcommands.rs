@@ -10,10 +10,10 @@ use crate::tools::{self, Failure};
 pub(crate) struct Subcommand(&'static str, &'static str);
 
 pub(crate) const DENY: Subcommand = Subcommand("deny", "0.19.0");
-pub(crate) const LLVM_COV: Subcommand = Subcommand("llvm-cov", "0.8.4");
+pub(crate) const LLVM_COV: Subcommand = Subcommand("llvm-cov", "0.9.4");
 pub(crate) const NEXTEST: Subcommand = Subcommand("nextest", "0.9.132");
 /// This version understands the rustdoc output of the compilers that we support.
-pub(crate) const SEMVER_CHECKS: Subcommand = Subcommand("semver-checks", "0.51.0");
+pub(crate) const SEMVER_CHECKS: Subcommand = Subcommand("semver-checks", "0.52.0");
 
 impl Subcommand {
     /// Returns the equivalent of `cargo NAME` at the root.

@@ -143,9 +143,9 @@ impl Entry {
     fn restore(number: u64, lines: &Lines) -> Option<Self> {
         let text = |key| lines.get(key).unwrap_or_default().to_owned();
         let words: Vec<&str> = lines.get("TO").unwrap_or_default().split(' ').collect();
-        let to = words.chunks_exact(2).filter_map(|pair| {
-            let delivery = Delivery::ALL.into_iter().find(|one| one.word() == pair[0]);
-            Some((Who::parse(pair[1])?, delivery?))
+        let to = words.as_chunks().0.iter().filter_map(|&[word, who]| {
+            let delivery = Delivery::ALL.into_iter().find(|one| one.word() == word);
+            Some((Who::parse(who)?, delivery?))
         });
         Some(Self {
             number,

@@ -172,7 +172,6 @@ impl Table {
     }
 
     /// Iterates over the contacts of bucket `index`, in insertion order.
-    #[must_use]
     pub fn bucket(
         &self,
         index: usize,
@@ -189,7 +188,6 @@ impl Table {
     }
 
     /// Iterates over all contacts, in bucket order.
-    #[must_use]
     pub fn contacts(
         &self,
     ) -> impl ExactSizeIterator<Item = Contact> + DoubleEndedIterator + use<'_> {

@@ -238,7 +238,7 @@ async fn first_contact(net: &Net) -> PublicKey {
 /// Sends numbered messages, resuming after a kill, and records which were delivered.
 async fn write(net: Net, other: PublicKey, pause: Duration, folder: &Path) {
     let [said, delivered] = ["said", "delivered"].map(|file| folder.join(file));
-    for number in lines(&said).len().. {
+    for number in lines(&said).len()..usize::MAX {
         // A sender that is killed before it records the number sends it again under the same
         // idempotency key, which creates no second message.
         let number = number.to_string();

@@ -304,7 +304,7 @@ fn websockets_work_behind_a_tls_terminator() {
     let file = |name: &str| folder.path().join(name);
     std::fs::write(file("trusted.pem"), made.cert.pem()).unwrap();
     std::fs::write(file("certificate"), made.cert.der()).unwrap();
-    std::fs::write(file("key"), made.key_pair.serialize_der()).unwrap();
+    std::fs::write(file("key"), made.signing_key.serialize_der()).unwrap();
     let mut again = std::process::Command::new(std::env::current_exe().unwrap());
     again.args([
         "--exact",

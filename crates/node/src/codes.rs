@@ -281,7 +281,7 @@ impl Codes {
     async fn search(&self, code: &Code, hours: i64) {
         // Retry quickly at first: while a relay is still being dialled, there is no peer to ask.
         let first = MAX_SEARCH_BACKOFF / 16;
-        for searches in 0.. {
+        for searches in 0..u32::MAX {
             if hours <= 0 || unix_time().as_secs() % HOUR >= HOUR - CLOCK_TOLERANCE {
                 let rendezvous_key =
                     rendezvous_key(&code.rendezvous(), hour().saturating_add_signed(hours));

@@ -74,12 +74,11 @@ impl Code {
     pub fn new(random: &[u8; 4 + 2 * MOST_WORDS], words: usize) -> Self {
         let [a, b, c, d, rest @ ..] = random;
         let list = Language::English.word_list();
-        let word = |pair: &[u8]| list[usize::from(pair[0]) << 3 | usize::from(pair[1]) & 7];
+        let word = |&[high, low]: &[u8; 2]| list[usize::from(high) << 3 | usize::from(low) & 7];
         Self {
             // Always three digits, so there is no leading zero to drop when it is read aloud.
             number: 100 + u32::from_le_bytes([*a, *b, *c, *d]) % 900,
-            words: rest
-                .chunks_exact(2)
+            words: (rest.as_chunks().0.iter())
                 .take(words.clamp(WORDS, MOST_WORDS))
                 .map(word)
                 .collect(),

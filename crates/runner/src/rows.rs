@@ -48,12 +48,12 @@ impl Rows {
             let mut options = OpenOptions::new();
             let mut file = options.create(true).append(true).read(true).open(&path)?;
             // The last line may be incomplete if the process was killed.
-            let mut last = [b'\n'];
+            let mut last = *b"\n";
             if file.seek(SeekFrom::End(0))? > 0 {
                 file.seek(SeekFrom::End(-1))?;
                 file.read_exact(&mut last)?;
             }
-            if last != [b'\n'] {
+            if last != *b"\n" {
                 file.write_all(b"\n")?;
             }
             Ok::<_, std::io::Error>(file)

@@ -70,9 +70,7 @@ fn test_name() -> String {
 
 /// Returns Cargo's target directory, where `cargo xtask test` installs third-party programs.
 pub fn target_dir() -> PathBuf {
-    // Test programs are in `target/PROFILE/deps`.
-    let program = env::current_exe().unwrap();
-    program.ancestors().nth(3).unwrap().to_owned()
+    Path::new(ROOT).join(env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into()))
 }
 
 /// Returns the path of an installed part of the test beds, such as `debs/usr/bin/tor`, or skips

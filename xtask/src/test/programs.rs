@@ -9,11 +9,9 @@ use std::process::{Command, Stdio};
 use crate::tools::{self, Failure};
 
 /// Each program, its version argument, and its Debian package.
-const PROGRAMS: [(&str, &str, &str); 14] = [
+const PROGRAMS: [(&str, &str, &str); 12] = [
     ("tshark", "--version", "tshark"),
     ("dot", "-V", "graphviz"),
-    ("node", "--version", "nodejs"),
-    ("npm", "--version", "npm"),
     ("ip", "-Version", "iproute2"),
     ("nft", "--version", "nftables"),
     ("ethtool", "--version", "ethtool"),

@@ -40,7 +40,7 @@ const NODE: Packages = Packages {
 
 const BEDS: [Packages; 6] = [
     Packages {
-        what: "Kubo, and the Node that Helia needs",
+        what: "Kubo",
         folder: "ipfs",
         list: "beds/ipfs/conda.txt",
         install: with_micromamba,

@@ -130,7 +130,7 @@ impl Keeper {
     /// Applies each new publication of the followed peer, and retries after a failure.
     async fn follow(&self) -> Infallible {
         let (Some(feed), mut failures) = (&self.feed, 0) else {
-            return std::future::pending().await;
+            std::future::pending().await
         };
         let mut latest = feed.latest.clone();
         loop {
@@ -239,7 +239,7 @@ impl Keeper {
         let node = &self.service.node;
         // `PEER/NAME` does not parse until `accept` has replaced it with a ticket.
         let Ok(parsed) = Source::parse(source) else {
-            return std::future::pending().await;
+            std::future::pending().await
         };
         let mut failures = 0;
         let attempts = async {

@@ -157,7 +157,7 @@ async fn is_isolated(node: &Node) -> bool {
 /// comes back online does not know which peers are waiting for it.
 pub(crate) async fn keep_dialling(node: &Node, peer: Option<PeerInfo>) -> Infallible {
     let Some(peer) = peer else {
-        return std::future::pending().await;
+        std::future::pending().await
     };
     let mut dials = 0;
     loop {

@@ -134,7 +134,7 @@ impl Backlog {
     /// Takes one publication for the reader. `None`: it was discarded.
     fn take(&self) -> Option<()> {
         let less = |count: usize| count.checked_sub(1);
-        let taken = (self.0).fetch_update(Ordering::Relaxed, Ordering::Relaxed, less);
+        let taken = (self.0).try_update(Ordering::Relaxed, Ordering::Relaxed, less);
         taken.ok().map(drop)
     }
 }

@@ -472,9 +472,10 @@ impl<P: Host> Layer<'_, P> {
             version,
             list: lacks_list.then(|| layer.own.interests().cloned().collect()),
             // The contact sends its list again to a peer that states none.
-            known: Some(exchange.version)
-                .filter(|_| !exchange.is_partial)
-                .unwrap_or_default(),
+            known: match exchange.is_partial {
+                true => Version::default(),
+                false => exchange.version,
+            },
             requests_reply,
             session: exchange.session,
             ..Notice::default()

@@ -5,6 +5,10 @@
 //!
 //! Memory: a remote may fill the flow-control windows before any task reads. For Yamux see
 //! [`muxer`](super::muxer). QUIC allows 6 MiB per connection, and 16 MiB for 32 of the connections.
+#![allow(
+    unreachable_code,
+    reason = "the derived `NetworkBehaviour` forwards events that cannot occur"
+)]
 
 use std::convert::Infallible;
 use std::io;

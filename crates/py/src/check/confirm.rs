@@ -52,7 +52,7 @@ impl Auditor<ClassSystem> for ClassSystem {
         if is_settled || starts_over || self.interrupt.borrow().is_some() {
             return;
         }
-        let ending = Some(ending).filter(|_| !has_passed);
+        let ending = (!has_passed).then_some(ending);
         match Python::attach(|py| self.confirm(py, Claim { steps, ending })) {
             Ok(difference) => *self.difference.borrow_mut() = difference,
             Err(why) => *self.interrupt.borrow_mut() = Some(why),

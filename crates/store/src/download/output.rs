@@ -504,7 +504,7 @@ impl Output {
         if location == Location::New {
             self.on_created(&path, subpath)?;
         }
-        Ok(Some((file, location)).filter(|_| !self.left_out.contains_key(subpath)))
+        Ok((!self.left_out.contains_key(subpath)).then_some((file, location)))
     }
 
     /// Queues the identity that distinguishes the `.part` from a later entry of the same name.
@@ -642,7 +642,7 @@ impl Output {
             file.metadata.modified = None;
         }
         let keeps_mode = apply_metadata(&file.metadata, &open.file);
-        file.fingerprint = Some(snapshot()?).filter(|_| is_verified);
+        file.fingerprint = is_verified.then_some(snapshot()?);
         if !keeps_mode {
             let path = file.path.clone();
             self.left_out.insert(path, Reason::Program);

@@ -217,7 +217,7 @@ impl Traces {
         if let Some(end) = &message.end {
             span.end = self.unix_ns(end.time);
             span.add_attribute("end_seq", &end.seq.to_string());
-            span.error = Some(message.outcome_text()).filter(|_| end.is(Kind::Dropped));
+            span.error = end.is(Kind::Dropped).then(|| message.outcome_text());
             self.set_parent(end.seq, span.seq);
         }
         self.add(span);

@@ -163,8 +163,7 @@ impl PacketQueue {
             latency_ns: None,
         };
         let latency = |sent_at: Time| {
-            Some(row.time.as_nanos().saturating_sub(sent_at.as_nanos()))
-                .filter(|_| name == "received")
+            (name == "received").then(|| row.time.as_nanos().saturating_sub(sent_at.as_nanos()))
         };
         let sent_index = row.cause.and_then(|cause| {
             self.slots
@@ -355,7 +354,7 @@ fn pdu(slot: &Slot, message: Option<u64>, outcome: &str) -> Vec<u8> {
         slot.outcome.record.and_then(number),
         text(slot.outcome.why.as_deref()),
         slot.outcome.latency_ns.and_then(number),
-        Some(fields).filter(|_| !row.fields.is_empty()),
+        (!row.fields.is_empty()).then_some(fields),
         row.wire.clone(),
     ];
     for (kind, value) in (1u8..).zip(items) {

@@ -144,7 +144,7 @@ impl MadeUp {
         let row = self.note(peer, None, kind);
         (row.name, row.why) = (
             Some("begin".to_owned()),
-            Some("so it is; #1\n<b>".to_owned()).filter(|_| kind == "fault"),
+            (kind == "fault").then(|| "so it is; #1\n<b>".to_owned()),
         );
         let cause = row.seq;
         self.work(peer, cause, "begin");

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use futures::{Stream, stream};
+use futures::stream::{self, BoxStream, Stream, StreamExt};
 use http_body_util::BodyExt;
 use hyper::body::{Body, Incoming};
 use hyper::{Method, Request, StatusCode, header};
@@ -28,6 +28,8 @@ use super::refusal::{FRAMING, Refusal};
 use crate::report::Reporter;
 use crate::web::response::{Response, empty, not_allowed};
 use crate::web::server::{Answer, Handler, STALL_TIMEOUT};
+
+type Chunks = BoxStream<'static, io::Result<Bytes>>;
 
 /// The state that the connections of one link share.
 pub(super) struct Receiver {
@@ -99,7 +101,7 @@ impl Receiver {
 
     /// Opens the multipart body. A request whose headers already show that it exceeds a limit is
     /// refused before any content is read.
-    async fn open(&self, request: Request<Incoming>) -> Result<Multipart<'static>, Refusal> {
+    async fn open(&self, request: Request<Incoming>) -> Result<Multipart<Chunks>, Refusal> {
         let kind = request.headers().get(header::CONTENT_TYPE);
         let kind = kind.and_then(|it| it.to_str().ok()).unwrap_or_default();
         let boundary = multra::parse_boundary(kind)?;
@@ -111,9 +113,15 @@ impl Receiver {
             return Err(Refusal::TooLarge(max_size));
         }
         self.admit(stated).await?;
-        let limits = Constraints::new().size_limit(SizeLimit::new().whole_stream(max_body));
+        // The folder's limits replace the library's defaults for one file and for their number.
+        let limits = Constraints::unbounded();
+        let limits = limits.size_limit(SizeLimit::unbounded().whole_stream(max_body));
         let chunks = chunks(body, Arc::clone(&self.rate));
-        Ok(Multipart::with_constraints(chunks, boundary, limits))
+        Ok(Multipart::with_constraints(
+            chunks.boxed(),
+            boundary,
+            limits,
+        )?)
     }
 
     /// Checks that one more file of this size is within the folder's limits.
@@ -140,9 +148,9 @@ fn chunks(body: Incoming, rate: Arc<Limit>) -> impl Stream<Item = io::Result<Byt
 
 /// Returns the sender's name for a file, and `None` for another field or an empty file input.
 ///
-/// The library decodes every `%XX`, and loses a name in which that gives no UTF-8. Browsers and
-/// curl encode only quotes and line ends, so their form of the header is read as it is.
-fn file_name(field: &Field<'_>) -> Option<String> {
+/// The library takes a backslash for an escape. Browsers and curl encode only quotes and line ends,
+/// so their form of the header is read as it is.
+fn file_name(field: &Field<'_, Chunks>) -> Option<String> {
     let header = field.headers().get(header::CONTENT_DISPOSITION)?;
     let header = String::from_utf8_lossy(header.as_bytes());
     let quoted = header.split_once("; filename=\"");

@@ -40,7 +40,7 @@ impl Slots {
     pub(super) fn take(&self) -> Option<Slot> {
         let limit = self.0.limit.load(Relaxed);
         let one_more = |used: usize| (used < limit).then(|| used + 1);
-        let taken = self.0.used.fetch_update(Relaxed, Relaxed, one_more);
+        let taken = self.0.used.try_update(Relaxed, Relaxed, one_more);
         taken.inspect_err(|_| self.0.refused.increment()).ok()?;
         Some(Slot(Arc::clone(&self.0)))
     }

@@ -200,7 +200,7 @@ fn note(
         None => sentence::of_row(record)?,
     };
     let note = Note {
-        peer: Some(record.peer.0).filter(|_| has_peer(record, kind)),
+        peer: has_peer(record, kind).then_some(record.peer.0),
         kind,
         text,
         cause: record.cause,

@@ -327,7 +327,7 @@ impl<'a> Timeline<'a> {
         };
         format!(
             "p{} receives {} from p{}{remark}",
-            message.to, &message.r#type, message.from
+            message.to, message.r#type, message.from
         )
     }
 }
