@@ -80,15 +80,13 @@ mod tests {
     fn the_recipient_can_read_the_corpus() {
         let file = Bytes::from_static(include_bytes!("../corpus/mail_bundle/one-message"));
         let import = Request::Bundles(bundles::Request::Import(file));
-        assert!(matches!(
-            request(&mut RECIPIENT.clone(), import).0,
-            Reply::Bundles(bundles::Reply::Imported(it)) if it.messages == 1
-        ));
+        std::assert_matches!(request(&mut RECIPIENT.clone(), import).0,
+            Reply::Bundles(bundles::Reply::Imported(it)) if it.messages == 1);
         let ciphertext = Bytes::from_static(include_bytes!("../corpus/mail_detached/hello"));
         let decrypt = Request::Detached(detached::Request::Decrypt(ciphertext));
-        assert!(matches!(
+        std::assert_matches!(
             request(&mut RECIPIENT.clone(), decrypt).0,
             Reply::Detached(detached::Reply::Decrypted(_))
-        ));
+        );
     }
 }

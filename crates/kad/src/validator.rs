@@ -223,14 +223,14 @@ mod tests {
         let key = [b"/pk/", &hex("0024")[..], &public_key].concat();
         let validators = Validators::amino();
         assert_eq!(validators.validate(&key, &public_key, Time::ZERO), Ok(()));
-        assert!(matches!(
+        std::assert_matches!(
             validators.validate(&key, b"another", Time::ZERO),
             Err(Invalid::Value(_))
-        ));
-        assert!(matches!(
+        );
+        std::assert_matches!(
             validators.validate(&key, b"", Time::ZERO),
             Err(Invalid::Value(_))
-        ));
+        );
     }
 
     #[test]
@@ -265,10 +265,10 @@ mod tests {
                 .validate(&key, b"hullo", Time::ZERO)
                 .is_err()
         );
-        assert!(matches!(
+        std::assert_matches!(
             Validators::own().validate(b"/sha256/short", b"hello", Time::ZERO),
             Err(Invalid::Key(_))
-        ));
+        );
     }
 
     #[test]

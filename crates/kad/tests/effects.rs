@@ -79,13 +79,11 @@ fn a_client_rejects_everything_and_probes_nobody() {
         "and is silent where no answer is due"
     );
     let told = fixture.act(|kad, cx| kad.set_mode(Mode::Server, cx));
-    assert!(
-        matches!(&told[..], [Effect::Event(event)] if matches!(**event, Event::Mode { mode: Mode::Server }))
-    );
-    assert!(matches!(
+    std::assert_matches!(&told[..], [Effect::Event(event)] if matches!(**event, Event::Mode { mode: Mode::Server }));
+    std::assert_matches!(
         response(&fixture.ask(Peer(30), find(Target::Peer(ME)))),
         Some(Response::Nodes { .. })
-    ));
+    );
 }
 
 #[test]
@@ -386,9 +384,7 @@ fn commands_do_what_the_methods_do() {
     let [Effect::Event(event)] = &refused[..] else {
         panic!("{refused:?}")
     };
-    assert!(
-        matches!(**event, Event::Put { replicas: 0, report, .. } if report.outcome == Outcome::Refused)
-    );
+    std::assert_matches!(**event, Event::Put { replicas: 0, report, .. } if report.outcome == Outcome::Refused);
     let begun = |fixture: &mut Fixture, command: Command| {
         requests(&fixture.act(|kad, cx| kad.on_command(command, cx)))
             .first()
@@ -469,10 +465,10 @@ fn a_self_certifying_record_is_stored_served_and_echoed() {
     );
     // An expired record is not served, even before its removal.
     fixture.now += fixture.config.value_lifetime;
-    assert!(matches!(
+    std::assert_matches!(
         response(&fixture.ask(Peer(2), Request::GetValue { key })),
         Some(Response::Value { record: None, .. })
-    ));
+    );
 }
 
 #[test]

@@ -374,10 +374,7 @@ fn a_protocol_of_ones_own_is_asked_counted_and_measured() {
     // Two packets in ten are lost, so 36 of 100 questions or their answers are: all five tries of
     // one question fail in 0.6 % of cases.
     assert!(pings.succeeded * 100 > pings.asked * 97, "{report}");
-    assert!(
-        matches!(report.measures[0].amount, Amount::Count(100..)),
-        "{report}"
-    );
+    std::assert_matches!(report.measures[0].amount, Amount::Count(100..), "{report}");
     let sent = report.messages["PING"].sent as usize;
     assert!(sent > pings.asked + pings.asked / 3, "{report}");
     let text = report.to_string();

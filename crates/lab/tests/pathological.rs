@@ -224,13 +224,13 @@ fn a_peer_that_is_its_own_contact_and_source_sends_nothing() {
         assert_ne!(packet.from, packet.to, "a packet to oneself is no packet");
         Vec::new()
     }));
-    assert!(matches!(
+    std::assert_matches!(
         simulation.run(Limits {
             until: Time::from_secs(600),
             events: 200_000
         }),
         Stop::Time | Stop::Idle
-    ));
+    );
     assert!(simulation.alive(Peer(1)) && simulation.totals().all().sent - before < 5_000);
     let mut contacts = simulation
         .peer(Peer(1))

@@ -110,10 +110,10 @@ fn a_missing_program_or_an_invalid_option_stores_nothing() {
     let store = tempfile::tempdir().unwrap();
     let mut test = Test::new(Workload::Echo, "./no-such-node");
     test.store = Some(store.path().into());
-    assert!(matches!(test.run(), Err(Error::Start { .. })));
+    std::assert_matches!(test.run(), Err(Error::Start { .. }));
     for name in ["../n0", "c1", "lin-kv", "n2"] {
         test.nodes[0] = name.to_owned();
-        assert!(matches!(test.run(), Err(Error::Invalid(_))), "{name}");
+        std::assert_matches!(test.run(), Err(Error::Invalid(_)), "{name}");
     }
     assert_eq!(fs::read_dir(store.path()).unwrap().count(), 0);
 }

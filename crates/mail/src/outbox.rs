@@ -652,16 +652,16 @@ mod tests {
         let (number, _) = outbox.add(draft(1, State::Queued));
         assert_eq!(outbox.set_message_state(number, State::Sent), Some(None));
         assert_eq!((outbox.open(), outbox.bytes()), (1, 5));
-        assert!(matches!(
+        std::assert_matches!(
             outbox.set_message_state(number, State::Expired),
             Some(Some(_))
-        ));
+        );
         assert_eq!((outbox.open(), outbox.bytes()), (0, 0));
         assert_eq!(outbox.set_message_state(number, State::Sent), None);
-        assert!(matches!(
+        std::assert_matches!(
             outbox.set_message_state(number, State::Delivered),
             Some(Some(_))
-        ));
+        );
         assert_eq!(outbox.set_message_state(number, State::Delivered), None);
         assert_eq!(outbox.first_overdue(Time::from_secs(60)), None);
         assert_eq!(

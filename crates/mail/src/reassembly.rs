@@ -278,10 +278,10 @@ mod tests {
             reassembly.add(path(2), envelope_id, whole, 0, start());
         }
         assert!(reassembly.bytes <= MAX_BYTES_PER_PATH + 64 * UNIT);
-        assert!(matches!(
+        std::assert_matches!(
             reassembly.add(path(1), 1, whole, 64, start()),
             Assembled::Whole(_)
-        ));
+        );
         for peer in 0..999 {
             reassembly.add(path(peer), 1, whole, 0, start());
         }

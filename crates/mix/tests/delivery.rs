@@ -244,14 +244,14 @@ fn messages_wait_and_cover_goes_on_while_the_anonymity_set_is_small() {
     world.run(20);
     let problem = world.status(alice).problem;
     let loops = world.sent(alice, Kind::Loop);
-    assert!(matches!(
+    std::assert_matches!(
         problem,
         Some(Problem::SmallAnonymitySet {
             size: 2,
             needed: 3,
             ..
         })
-    ));
+    );
 
     world.send(alice, bob, b"later");
     world.run(5);
@@ -287,10 +287,7 @@ fn routes_avoid_a_dead_mix_and_nothing_is_sent_without_a_majority_or_with_an_emp
     );
     for dead in [&layers[2][..], &layers.each_ref().map(|layer| layer[0])] {
         let outcome = try_without(&mut world, dead);
-        assert!(
-            matches!(outcome, (Some(Problem::TooFewMixes { listed: 6, .. }), 0)),
-            "{outcome:?}"
-        );
+        std::assert_matches!(outcome, (Some(Problem::TooFewMixes { listed: 6, .. }), 0));
     }
     assert_eq!(world.received(bob).len(), 9);
 }

@@ -58,7 +58,7 @@ async fn no_write_exceeds_a_small_mtu() {
     let log = fs::read_to_string("air.log").unwrap();
     let writes = log.lines().filter_map(|line| line.strip_prefix("write "));
     let longest = writes.map(|length| length.parse::<usize>().unwrap()).max();
-    assert!(matches!(longest, Some(170..=182)), "{longest:?}");
+    std::assert_matches!(longest, Some(170..=182));
     for peer in [alice, bob] {
         assert_eq!(peer.seen.oversized(), 0);
         peer.net.close().await;

@@ -177,7 +177,7 @@ fn a_file_that_is_too_large_or_missing_is_not_read() {
     let file = std::fs::File::create(&path).unwrap();
     file.set_len(MAX_BUNDLE as u64 + 1).unwrap();
     let why = bundles::read(&path).unwrap_err();
-    assert!(matches!(why, BundleError::Invalid(InvalidBundle::TooLarge)));
+    std::assert_matches!(why, BundleError::Invalid(InvalidBundle::TooLarge));
 }
 
 #[tokio::test]

@@ -126,7 +126,7 @@ async fn an_address_is_shared_neither_with_a_private_transport_nor_with_a_new_da
     let private = bed.options().min_anonymity_set(10);
     let plain = hints(plain.open(bed.path("key")).await.unwrap()).await;
     let private = hints(private.open(bed.path("key")).await.unwrap()).await;
-    assert!(matches!([&plain, &private], [Signal::Hints(a), Signal::Hints(b)] if a[0] != b[0]));
+    std::assert_matches!([&plain, &private], [Signal::Hints(a), Signal::Hints(b)] if a[0] != b[0]);
 
     let alice = bed.peer("alice", "").await;
     let before = alice.card().hints;

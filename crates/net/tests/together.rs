@@ -118,10 +118,7 @@ async fn a_request_is_answered_refused_or_reports_whether_it_may_have_run() {
     let answer = alice.request(to, "weather/1", "Oslo").await;
     assert_eq!(&answer.unwrap()[..], b"rain in Oslo");
     let answer = alice.request(to, "coffee", "").await;
-    assert!(
-        matches!(answer, Err(AskError::Unanswered(Unanswered::Refused(_)))),
-        "{answer:?}"
-    );
+    std::assert_matches!(answer, Err(AskError::Unanswered(Unanswered::Refused(_))));
     answering.abort();
     assert!(answering.await.unwrap_err().is_cancelled());
     let soon = Duration::from_millis(300);

@@ -183,7 +183,7 @@ mod tests {
         );
         fs::set_permissions(&path, fs::Permissions::from_mode(0o644)).unwrap();
         let error = load_or_create(directory.path()).unwrap_err();
-        assert!(matches!(error, IdentityError::Exposed { mode: 0o644, .. }));
+        std::assert_matches!(error, IdentityError::Exposed { mode: 0o644, .. });
         assert!(error.to_string().contains("chmod 600"));
     }
 
@@ -202,10 +202,10 @@ mod tests {
             let path = directory.path().join(FILE);
             fs::write(&path, content).unwrap();
             make_private(&path);
-            assert!(matches!(
+            std::assert_matches!(
                 load_or_create(directory.path()),
                 Err(IdentityError::Malformed { .. })
-            ));
+            );
             assert_eq!(fs::read(&path).unwrap(), content);
         }
     }

@@ -169,18 +169,15 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("family");
         let missing = Invitation::load(&path).unwrap_err();
-        assert!(matches!(missing, InvitationError::Unreadable { .. }));
+        std::assert_matches!(missing, InvitationError::Unreadable { .. });
         Invitation::create(&path).unwrap();
         let taken = Invitation::create(&path).unwrap_err();
-        assert!(matches!(taken, InvitationError::Unwritable { .. }));
+        std::assert_matches!(taken, InvitationError::Unwritable { .. });
         let text = std::fs::read_to_string(&path).unwrap();
         for damaged in [&text[..text.len() - 2], "", "hello"] {
             std::fs::write(&path, damaged).unwrap();
             let error = Invitation::load(&path).unwrap_err();
-            assert!(
-                matches!(error, InvitationError::Malformed { .. }),
-                "{error}"
-            );
+            std::assert_matches!(error, InvitationError::Malformed { .. });
         }
     }
 }

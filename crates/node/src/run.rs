@@ -260,7 +260,7 @@ mod tests {
             };
             sender.send(Ended::Stopped).unwrap();
             for _ in 0..waits {
-                assert!(matches!(hosted.ended().await, Ended::Stopped));
+                std::assert_matches!(hosted.ended().await, Ended::Stopped);
             }
             let is_silent = async { driver.recv().await.is_none() };
             let (state, is_silent) = tokio::join!(hosted.stop(), is_silent);

@@ -119,7 +119,7 @@ async fn a_node_runs_one_peer_of_a_protocol_and_says_why_it_ended() {
         }
     })
     .await;
-    assert!(matches!(ended, Ended::Stopped), "{ended}");
+    std::assert_matches!(ended, Ended::Stopped);
 }
 
 #[tokio::test(flavor = "multi_thread")]

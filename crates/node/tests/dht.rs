@@ -122,24 +122,21 @@ async fn a_port_in_use_a_bad_address_and_a_locked_directory_are_errors_of_their_
     let taken = first.node.status().await.unwrap().addresses[0].clone();
     let directory = tempfile::tempdir().unwrap();
     let with_listen = |listen: &str| options(directory.path(), listen, &[]);
-    assert!(matches!(
+    std::assert_matches!(
         Node::start(with_listen(&taken.to_string())).await,
         Err(StartError::PortInUse { .. })
-    ));
-    assert!(matches!(
+    );
+    std::assert_matches!(
         Node::start(with_listen("/ip4/127.0.0.1/sctp/0")).await,
         Err(StartError::Listen { .. })
-    ));
+    );
     let locked = options(first.directory.path(), TCP, &[]);
     let error = Node::start(locked).await.unwrap_err();
     assert!(error.to_string().contains("in use by another"), "{error}");
     let mut wrong: Options = with_listen(TCP);
     wrong.network = Network::Ipfs;
     wrong.bootstrap = vec!["/ip4/192.168.0.1/tcp/1".parse().unwrap()];
-    assert!(matches!(
-        Node::start(wrong).await,
-        Err(StartError::Bootstrap { .. })
-    ));
+    std::assert_matches!(Node::start(wrong).await, Err(StartError::Bootstrap { .. }));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -193,6 +190,6 @@ async fn each_new_watcher_gets_the_whole_routing_table_as_state_records() {
         assert!(first.is_state(), "{first:?}");
         let fields = first.view().fields.unwrap();
         assert_eq!(fields.get("field"), Some("table".into()));
-        assert!(matches!(fields.get("peers"), Some(Value::List(peers)) if !peers.is_empty()));
+        std::assert_matches!(fields.get("peers"), Some(Value::List(peers)) if !peers.is_empty());
     }
 }

@@ -117,12 +117,9 @@ async fn a_changed_file_is_not_served_and_is_reported() {
         .unwrap();
     let mut notices = a.node.notices();
     let error = b.fetch(&ticket).await.unwrap_err();
-    assert!(
-        matches!(
-            error,
-            GetError::Fetch(FetchError::AllSourcesFailed { .. } | FetchError::TimedOut { .. })
-        ),
-        "{error}"
+    std::assert_matches!(
+        error,
+        GetError::Fetch(FetchError::AllSourcesFailed { .. } | FetchError::TimedOut { .. })
     );
     let (file, why) = notice(&mut notices, |notice| match notice {
         Notice::Unreadable { file, why, .. } => Some((file, why)),
@@ -143,10 +140,7 @@ async fn content_without_a_provider_is_not_found() {
         .unwrap();
     let nothing = name(b"nobody has this");
     let error = last.fetch_cid(nothing).await.unwrap_err();
-    assert!(
-        matches!(error, GetError::Fetch(FetchError::NoSources)),
-        "{error}"
-    );
+    std::assert_matches!(error, GetError::Fetch(FetchError::NoSources));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -70,7 +70,7 @@ async fn a_part_of_a_folder_is_found_by_its_path_and_nothing_else_is_fetched() {
     let received = home.node.totals().await.unwrap().message("BLOCK").delivered;
     assert_eq!(received, 2, "the two folders on the way");
     let error = find("sub/unwanted").await.unwrap_err();
-    assert!(matches!(error, GetError::Path { .. }));
+    std::assert_matches!(error, GetError::Path { .. });
     assert!(
         error.to_string().contains("which has \"wanted\""),
         "{error}"
@@ -116,7 +116,7 @@ async fn an_undialable_address_is_not_announced() {
         let mut wrong = options(directory.path(), TCP, &[]);
         wrong.announce = vec![address.parse().unwrap()];
         let error = Node::start(wrong).await.unwrap_err();
-        assert!(matches!(error, StartError::Announce { .. }), "{error}");
+        std::assert_matches!(error, StartError::Announce { .. });
     }
 }
 

@@ -340,10 +340,8 @@ mod tests {
             parcel,
         };
         effects_of(&mut listing, |one, cx| one.on_command(offer(parcel()), cx));
-        assert!(matches!(
-            &asked(&mut listing)[..],
-            [Effect::Send { to: Peer(1), message: Message::Here { host, .. } }] if host == "anna"
-        ));
+        std::assert_matches!(&asked(&mut listing)[..],
+            [Effect::Send { to: Peer(1), message: Message::Here { host, .. } }] if host == "anna");
         effects_of(&mut listing, |one, cx| {
             one.on_command(offer(Parcel::default()), cx);
         });
@@ -380,10 +378,8 @@ mod tests {
         let over = effects_of(&mut listing, |one, cx| {
             one.on_timer(Timer::Over { look: 1 }, cx)
         });
-        assert!(matches!(
-            &over[..],
-            [Effect::Event(event)] if **event == Event::Over { asked: 2 }
-        ));
+        std::assert_matches!(&over[..],
+            [Effect::Event(event)] if **event == Event::Over { asked: 2 });
         assert_eq!(receive(&mut listing, Peer(1)), 0);
     }
 

@@ -197,7 +197,7 @@ fn a_wrong_clock_is_the_peers_own_and_its_timers_follow_it() {
         (ms(1300), (ms(1400), 1))
     );
     assert_eq!(sim.now(), ms(250));
-    assert!(matches!(
+    std::assert_matches!(
         sim.fault_at(
             ms(0),
             Peer(1),
@@ -207,7 +207,7 @@ fn a_wrong_clock_is_the_peers_own_and_its_timers_follow_it() {
             }
         ),
         Err(ControlError::Setup(SetupError::Drift { .. }))
-    ));
+    );
 }
 
 #[test]

@@ -167,7 +167,7 @@ fn a_panic_is_found_at_the_record_of_the_crash_and_found_again() {
         (Some(last.seq), last.time),
         (violation.record, violation.time)
     );
-    assert!(matches!(&last.what, What::Down { why } if why == "panic: poisoned by p29"));
+    std::assert_matches!(&last.what, What::Down { why } if why == "panic: poisoned by p29");
     assert_eq!(sim.now(), violation.time);
     // The run does not advance after a violation.
     assert_eq!(sim.run_watched(Time::from_secs(3)), Some(&violation));

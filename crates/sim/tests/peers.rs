@@ -209,10 +209,7 @@ fn only_a_byzantine_peers_effects_are_altered() {
     }
     sim.run_until_idle(100);
     let received: Vec<(u32, u64)> = heard_by(&sim, 0, |received| (received.1.0, received.2));
-    assert!(
-        matches!(received[..], [(1, 1), (1, 1_000..1_010), (2, 2)]),
-        "{received:?}"
-    );
+    std::assert_matches!(received[..], [(1, 1), (1, 1_000..1_010), (2, 2)]);
     assert!(sim.unbend(Peer(1)) && !sim.unbend(Peer(1)));
     sim.command_at(ms(900), Peer(0), send(1, Word::Ask(7)))
         .unwrap();
@@ -380,10 +377,10 @@ fn unknown_peers_and_invalid_parameters_are_errors() {
         Err(nobody.clone())
     );
     assert_eq!(sim.set_access(Peer(2), Access::default()), Err(nobody));
-    assert!(matches!(
+    std::assert_matches!(
         sim.set_access(Peer(1), Access::of(0, 1)),
         Err(ControlError::Setup(SetupError::ZeroLink { .. }))
-    ));
+    );
 
     let refused = |network| {
         let setup = Start {

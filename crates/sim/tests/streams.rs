@@ -74,7 +74,7 @@ fn a_restarted_receiver_gets_nothing_of_the_stream_that_its_crash_has_broken() {
             let later = Vec::from_iter(times.iter().filter(|time| **time > ms(crash)));
             let case = format!("{transport:?}, down at {crash} ms for {downtime} ms: {later:?}");
             assert!(times.len() > 5, "{case}");
-            assert!(matches!(later[..], [time] if *time > ms(5000)), "{case}");
+            std::assert_matches!(later[..], [time] if *time > ms(5000), "{case}");
         }
     }
 }

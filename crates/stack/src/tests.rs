@@ -294,26 +294,24 @@ fn invalid_keys_and_values_are_rejected_with_their_tag() {
         key: Vec::new(),
         value: vec![1],
     });
-    assert!(matches!(
+    std::assert_matches!(
         events(&effects)[..],
         [Event::Rejected {
             tag: 9,
             why: Rejection::Key
         }]
-    ));
+    );
     let effects = bench.command(Command::PutValue {
         tag: 10,
         key: b"/pk/x".to_vec(),
         value: b"not a key".to_vec(),
     });
-    assert!(
-        matches!(
-            events(&effects)[..],
-            [Event::Rejected {
-                tag: 10,
-                why: Rejection::Value(_)
-            }]
-        ),
+    std::assert_matches!(
+        events(&effects)[..],
+        [Event::Rejected {
+            tag: 10,
+            why: Rejection::Value(_)
+        }],
         "{effects:?}"
     );
 }
@@ -326,15 +324,13 @@ fn a_provider_lookup_without_contacts_ends_at_once() {
         cid: root(),
         wanted: 0,
     });
-    assert!(
-        matches!(
-            events(&effects)[..],
-            [Event::Providers {
-                tag: 3,
-                done: true,
-                ..
-            }]
-        ),
+    std::assert_matches!(
+        events(&effects)[..],
+        [Event::Providers {
+            tag: 3,
+            done: true,
+            ..
+        }],
         "{effects:?}"
     );
 }
@@ -365,7 +361,7 @@ fn pending_wants_are_looked_up_again_after_a_share() {
         tag: 1,
         root: root(),
     });
-    assert!(matches!(events(&effects)[0], Event::Lookup { cid } if *cid == root()));
+    std::assert_matches!(events(&effects)[0], Event::Lookup { cid } if *cid == root());
 }
 
 /// Formats the name and fields that filters and records use.

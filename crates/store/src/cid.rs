@@ -195,18 +195,15 @@ mod tests {
     #[test]
     fn each_mistake_gets_its_own_advice() {
         assert_eq!(parse_cid(" "), Err(CidError::Empty));
-        assert!(matches!(
+        std::assert_matches!(
             parse_cid(&format!("{RAW_CID}/a/b")),
             Err(CidError::HasPath(_))
-        ));
-        assert!(matches!(
+        );
+        std::assert_matches!(
             parse_cid("12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN"),
             Err(CidError::PeerId(_))
-        ));
-        assert!(matches!(
-            parse_cid("/ipns/docs.ipfs.tech"),
-            Err(CidError::Ipns(_))
-        ));
+        );
+        std::assert_matches!(parse_cid("/ipns/docs.ipfs.tech"), Err(CidError::Ipns(_)));
         for (text, words) in [
             (&RAW_CID[..40], "mistyped or missing"),
             (&V0[..45], "46 characters"),
@@ -236,10 +233,7 @@ mod tests {
     fn an_identity_cid_with_too_long_a_digest_is_refused() {
         let mut bytes = vec![1, RAW as u8, IDENTITY as u8, 0x81, 0x01];
         bytes.extend([0; 129]);
-        assert!(matches!(
-            cid_from_bytes(&bytes),
-            Err(CidError::DigestTooLong(_))
-        ));
+        std::assert_matches!(cid_from_bytes(&bytes), Err(CidError::DigestTooLong(_)));
         let mut bytes = vec![1, RAW as u8, IDENTITY as u8, 65];
         bytes.extend([0; 65]);
         assert!(cid_from_bytes(&bytes).is_err());

@@ -129,22 +129,19 @@ mod tests {
             ErrorKind::QuotaExceeded,
             ErrorKind::FileTooLarge,
         ] {
-            assert!(matches!(classify(kind), StorageError::Full { .. }));
+            std::assert_matches!(classify(kind), StorageError::Full { .. });
         }
         for kind in [ErrorKind::PermissionDenied, ErrorKind::ReadOnlyFilesystem] {
-            assert!(matches!(classify(kind), StorageError::Denied { .. }));
+            std::assert_matches!(classify(kind), StorageError::Denied { .. });
         }
-        assert!(matches!(
-            classify(ErrorKind::BrokenPipe),
-            StorageError::Io { .. }
-        ));
-        assert!(matches!(
+        std::assert_matches!(classify(ErrorKind::BrokenPipe), StorageError::Io { .. });
+        std::assert_matches!(
             StorageError::index(
                 Path::new("i"),
                 redb::Error::Io(ErrorKind::StorageFull.into())
             ),
             StorageError::Full { .. }
-        ));
+        );
         assert!(
             classify(ErrorKind::StorageFull)
                 .to_string()
@@ -161,6 +158,6 @@ mod tests {
             return;
         };
         let error = full.write_all(b"x").doing("write", path).unwrap_err();
-        assert!(matches!(error, StorageError::Full { .. }), "{error}");
+        std::assert_matches!(error, StorageError::Full { .. });
     }
 }

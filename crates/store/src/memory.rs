@@ -118,10 +118,7 @@ mod tests {
     fn a_block_is_readable_until_it_is_removed() {
         let store = MemoryStore::new();
         let block = Block::new(RAW, HashKind::Blake3, Bytes::from_static(b"data"));
-        assert!(matches!(
-            store.read(block.cid()),
-            Err(ReadError::NotFound(_))
-        ));
+        std::assert_matches!(store.read(block.cid()), Err(ReadError::NotFound(_)));
         store.put(block.clone());
         assert_eq!(store.read(block.cid()).unwrap(), block.data());
         assert_eq!(

@@ -373,7 +373,7 @@ mod tests {
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
         assert!(link.is_symlink());
-        assert!(matches!(SavedFile::open(&path), Err(SavedError::InUse(_))));
+        std::assert_matches!(SavedFile::open(&path), Err(SavedError::InUse(_)));
         assert!(SavedFile::open(&backup).unwrap().1.get("key").is_some());
 
         file.write([save("later", Some(b"yes"))]).unwrap();
@@ -389,7 +389,7 @@ mod tests {
         let path = dir.path().join("saved.redb");
         let _first = SavedFile::open(&path).unwrap();
         let error = SavedFile::open(&path).unwrap_err();
-        assert!(matches!(error, SavedError::InUse(_)), "{error}");
+        std::assert_matches!(error, SavedError::InUse(_));
 
         let wrong = dir.path().join("letter.txt");
         fs::write(

@@ -40,10 +40,7 @@ fn blocks_overwritten_by_another_program_are_fetched_again() {
             }
         }
         let lacks = download.finish();
-        assert!(
-            matches!(lacks, Err(DownloadError::Incomplete { missing: 1 })),
-            "{lacks:?}"
-        );
+        std::assert_matches!(lacks, Err(DownloadError::Incomplete { missing: 1 }));
         assert!(!world.out().exists());
         download.fill(&world.source).unwrap();
         download.finish().unwrap();
@@ -112,10 +109,7 @@ fn an_edited_result_is_brought_back_and_only_what_differs_is_fetched() {
     world.fetch(root, false).unwrap();
     corrupt(&world.out(), 500);
     let refused = world.fetch(root, false);
-    assert!(
-        matches!(refused, Err(DownloadError::OutputExists(_))),
-        "{refused:?}"
-    );
+    std::assert_matches!(refused, Err(DownloadError::OutputExists(_)));
     let progress = world.fetch(root, true).unwrap().progress;
     assert_eq!(fs::read(world.out()).unwrap(), bytes);
     assert_eq!(progress.bytes - progress.found, 1000, "{progress:?}");
@@ -168,10 +162,7 @@ fn a_directory_with_other_things_is_added_to_only_when_asked() {
     fs::write(world.out().join("mine"), "mine").unwrap();
     fs::write(world.out().join("two"), "TWO").unwrap();
     let refused = world.fetch(root, false);
-    assert!(
-        matches!(refused, Err(DownloadError::OutputExists(_))),
-        "{refused:?}"
-    );
+    std::assert_matches!(refused, Err(DownloadError::OutputExists(_)));
     assert_eq!(fs::read_dir(world.out()).unwrap().count(), 2);
     assert!(!world.part().exists() && world.store.roots().unwrap().is_empty());
     assert!(world.fetch(root, true).unwrap().left_out.is_empty());
@@ -192,10 +183,7 @@ fn an_unstorable_entry_blocks_no_other_and_is_reported_each_time() {
     let root = world.directory(&[("deep", deep), ("file", world.import(b"file"))]);
     for _ in 0..2 {
         let left_out = world.fetch(root, false).unwrap().left_out;
-        assert!(
-            matches!(&left_out[..], [entry] if entry.why == Reason::Name),
-            "{left_out:?}"
-        );
+        std::assert_matches!(&left_out[..], [entry] if entry.why == Reason::Name, "{left_out:?}");
         assert_eq!(fs::read(world.out().join("file")).unwrap(), b"file");
     }
 }
@@ -263,7 +251,7 @@ fn nothing_is_written_through_a_link_that_stands_in_the_output() {
     symlink(&outside, world.out().join("inner")).unwrap();
     for overwrite in [false, true] {
         let left_out = world.fetch(root, overwrite).unwrap().left_out;
-        assert!(matches!(&left_out[..], [entry] if entry.why == Reason::Exists));
+        std::assert_matches!(&left_out[..], [entry] if entry.why == Reason::Exists);
         assert_eq!(fs::read_dir(&outside).unwrap().count(), 0);
     }
 }
@@ -321,18 +309,12 @@ fn pipes_and_what_links_lead_to_are_never_replaced() {
     .unwrap();
     for overwrite in [false, true] {
         let refused = world.fetch(root, overwrite);
-        assert!(
-            matches!(refused, Err(DownloadError::NotAFile(_))),
-            "{refused:?}"
-        );
+        std::assert_matches!(refused, Err(DownloadError::NotAFile(_)));
     }
     fs::remove_file(world.out()).unwrap();
     symlink("/dev/null", world.out()).unwrap();
     let refused = world.fetch(root, true);
-    assert!(
-        matches!(refused, Err(DownloadError::NotAFile(_))),
-        "{refused:?}"
-    );
+    std::assert_matches!(refused, Err(DownloadError::NotAFile(_)));
     assert!(!world.part().exists());
 }
 
@@ -457,10 +439,7 @@ fn an_outdated_download_is_replaced_on_request() {
     drop(begun);
     world.store = store(&fetches.join("new"));
     let refused = world.fetch(root, false);
-    assert!(
-        matches!(refused, Err(DownloadError::PartExists(_))),
-        "{refused:?}"
-    );
+    std::assert_matches!(refused, Err(DownloadError::PartExists(_)));
     world.fetch(root, true).unwrap();
     assert!(fs::read(world.out()).unwrap() == new);
     assert!(!fetches.join("old").exists());

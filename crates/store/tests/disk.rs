@@ -29,10 +29,10 @@ fn small_and_large_blocks_survive_a_restart() {
             block.data().len()
         );
     }
-    assert!(matches!(
+    std::assert_matches!(
         second.read(block(vec![3]).cid()),
         Err(ReadError::NotFound(_))
-    ));
+    );
 }
 
 #[test]
@@ -55,10 +55,7 @@ fn a_second_opening_is_refused_and_names_the_directory() {
     let dir = tempfile::tempdir().unwrap();
     let first = store(dir.path());
     let error = DiskStore::open(dir.path()).unwrap_err();
-    assert!(
-        matches!(&error, OpenError::InUse(named) if named == dir.path()),
-        "{error}"
-    );
+    std::assert_matches!(&error, OpenError::InUse(named) if named == dir.path());
     drop(first);
     DiskStore::open(dir.path()).unwrap();
 }
@@ -96,10 +93,7 @@ fn a_damaged_copy_is_not_served_and_can_be_put_again() {
     let path = dir.path().join("blocks").join(file);
     for damage in [&b"torn"[..], &[0; 200_000]] {
         fs::write(&path, damage).unwrap();
-        assert!(matches!(
-            store.read(large.cid()),
-            Err(ReadError::Damaged { .. })
-        ));
+        std::assert_matches!(store.read(large.cid()), Err(ReadError::Damaged { .. }));
         assert_eq!(store.local(large.cid()), None);
         store.put(&large).unwrap();
         assert_eq!(store.read(large.cid()).unwrap(), large.data());
@@ -155,13 +149,8 @@ fn a_changed_source_is_not_served_and_the_error_names_the_file() {
         .unwrap()
         .set_modified(std::time::UNIX_EPOCH)
         .unwrap();
-    assert!(
-        matches!(store.read(&leaf(1)), Err(ReadError::SourceChanged { path, .. }) if path == file)
-    );
-    assert!(matches!(
-        store.find(&leaf(1)),
-        Err(ReadError::SourceChanged { .. })
-    ));
+    std::assert_matches!(store.read(&leaf(1)), Err(ReadError::SourceChanged { path, .. }) if path == file);
+    std::assert_matches!(store.find(&leaf(1)), Err(ReadError::SourceChanged { .. }));
     assert_eq!(store.local(&leaf(1)), None);
     assert!(
         store.read(&leaf(0)).is_ok(),
@@ -170,14 +159,9 @@ fn a_changed_source_is_not_served_and_the_error_names_the_file() {
     assert!(store.local(&leaf(0)).is_some());
 
     fs::write(&file, &bytes[..1500]).unwrap();
-    assert!(matches!(
-        store.read(&leaf(2)),
-        Err(ReadError::SourceChanged { .. })
-    ));
+    std::assert_matches!(store.read(&leaf(2)), Err(ReadError::SourceChanged { .. }));
     fs::remove_file(&file).unwrap();
-    assert!(
-        matches!(store.read(&leaf(0)), Err(ReadError::SourceGone { path, .. }) if path == file)
-    );
+    std::assert_matches!(store.read(&leaf(0)), Err(ReadError::SourceGone { path, .. }) if path == file);
     assert_eq!(store.local(&leaf(0)), None);
     fs::write(&file, &bytes).unwrap();
     assert!(store.read(&leaf(1)).is_ok(), "put back, it is served again");
@@ -198,10 +182,7 @@ fn a_block_that_lies_in_two_files_outlives_one_of_them() {
         assert!(store.read(&made.root).is_ok());
         fs::remove_file(gone).unwrap();
     }
-    assert!(matches!(
-        store.read(&made.root),
-        Err(ReadError::SourceGone { .. })
-    ));
+    std::assert_matches!(store.read(&made.root), Err(ReadError::SourceGone { .. }));
 }
 
 #[test]
@@ -227,10 +208,7 @@ fn unshared_blocks_are_collected_and_shared_ones_stay() {
         (collected.blocks, collected.bytes),
         (gone.blocks + copied.blocks, 400_000)
     );
-    assert!(matches!(
-        store.read(&gone.root),
-        Err(ReadError::NotFound(_))
-    ));
+    std::assert_matches!(store.read(&gone.root), Err(ReadError::NotFound(_)));
     let mut out = Vec::new();
     export::cat(&store, &kept.root, &mut out).unwrap();
     assert_eq!(out, fs::read(&one).unwrap());
@@ -279,8 +257,8 @@ fn content_made_to_exhaust_its_reader_is_refused() {
         deep = *block.cid();
         memory.put(block);
     }
-    assert!(matches!(
+    std::assert_matches!(
         export::cat(&memory, &deep, &mut Vec::new()),
         Err(export::ExportError::Malformed { .. })
-    ));
+    );
 }

@@ -148,10 +148,10 @@ fn small_files_from_several_threads_arrive_and_one_changed_meanwhile_is_fetched_
         }
     });
     fs::write(world.part().join("99"), "edited").unwrap();
-    assert!(matches!(
+    std::assert_matches!(
         download.finish(),
         Err(DownloadError::Incomplete { missing: 1 })
-    ));
+    );
     download.fill(&world.source).unwrap();
     download.finish().unwrap();
     assert!(snapshot(&world.out()) == snapshot(&folder));
@@ -253,9 +253,7 @@ fn the_same_content_twice_needs_nothing_and_other_content_is_left_alone() {
 
     let other = world.import(b"other");
     let download = world.begin(other).unwrap();
-    assert!(
-        matches!(download.fill(&world.source), Err(DownloadError::OutputExists(path)) if path == world.out())
-    );
+    std::assert_matches!(download.fill(&world.source), Err(DownloadError::OutputExists(path)) if path == world.out());
     drop(download);
     assert_eq!(fs::read(world.out()).unwrap(), bytes);
     assert_eq!(world.store.roots().unwrap().len(), 1);
@@ -305,9 +303,7 @@ fn a_foreign_part_file_is_not_touched() {
     let world = World::new();
     fs::write(world.part(), "mine").unwrap();
     let root = world.import(b"content");
-    assert!(
-        matches!(world.begin(root), Err(DownloadError::PartExists(path)) if path == world.part())
-    );
+    std::assert_matches!(world.begin(root), Err(DownloadError::PartExists(path)) if path == world.part());
     assert_eq!(fs::read(world.part()).unwrap(), b"mine");
 }
 
@@ -316,15 +312,15 @@ fn one_output_belongs_to_one_download() {
     let world = World::new();
     let root = world.import(b"content");
     let first = world.begin(root).unwrap();
-    assert!(matches!(world.begin(root), Err(DownloadError::Busy(_))));
+    std::assert_matches!(world.begin(root), Err(DownloadError::Busy(_)));
     // Also for a download with another store, as in another process.
     let other = DiskStore::open(&world.dir.path().join("other")).unwrap();
     let second = Download::begin(&other, root, &world.out(), false, 0);
-    assert!(matches!(second, Err(DownloadError::Busy(_))));
-    assert!(matches!(
+    std::assert_matches!(second, Err(DownloadError::Busy(_)));
+    std::assert_matches!(
         first.finish(),
         Err(DownloadError::Incomplete { missing: 1 })
-    ));
+    );
     first.abandon().unwrap();
     assert!(!world.part().exists() && world.store.roots().unwrap().is_empty());
     world.begin(root).unwrap();
@@ -336,14 +332,11 @@ fn an_output_that_cannot_be_written_is_an_error_before_anything_is_fetched() {
     let world = World::new();
     let root = world.import(b"content");
     let begin = |path: &Path| Download::begin(&world.store, root, path, false, 0);
-    assert!(matches!(
+    std::assert_matches!(
         begin(&world.dir.path().join("no/such/directory")),
         Err(DownloadError::NoDirectory(_))
-    ));
-    assert!(matches!(
-        begin(Path::new("/")),
-        Err(DownloadError::NoName(_))
-    ));
+    );
+    std::assert_matches!(begin(Path::new("/")), Err(DownloadError::NoName(_)));
     let closed = world.dir.path().join("closed");
     fs::create_dir(&closed).unwrap();
     fs::set_permissions(&closed, fs::Permissions::from_mode(0o555)).unwrap();
@@ -353,14 +346,14 @@ fn an_output_that_cannot_be_written_is_an_error_before_anything_is_fetched() {
     } else {
         closed.join("out")
     };
-    assert!(matches!(begin(&place), Err(DownloadError::Storage(_))));
+    std::assert_matches!(begin(&place), Err(DownloadError::Storage(_)));
     assert!(world.store.roots().unwrap().is_empty());
     let unknown =
         parse_cid("bafkrgqe3ohjcjplc6n4f3fwunlj6upltggn7xqujbsvnvyw764srszz4u4rshq6ztos4chl4plgg4ffyyxnayrtdi5oc4xb2332g645433aeg").unwrap();
-    assert!(matches!(
+    std::assert_matches!(
         Download::begin(&world.store, unknown, &world.out(), false, 0),
         Err(DownloadError::Unsupported { .. })
-    ));
+    );
 }
 
 fn file_of(size: u64) -> Block {
@@ -375,9 +368,7 @@ fn a_file_larger_than_the_disk_is_refused_at_its_root() {
     let world = World::new();
     let root = file_of(1 << 60);
     let download = world.begin(*root.cid()).unwrap();
-    assert!(
-        matches!(download.accept(&root), Err(DownloadError::NoSpace { needed, .. }) if needed == 1 << 60)
-    );
+    std::assert_matches!(download.accept(&root), Err(DownloadError::NoSpace { needed, .. }) if needed == 1 << 60);
 }
 
 #[test]
@@ -387,10 +378,7 @@ fn a_leaf_of_another_size_than_its_parent_says_is_refused() {
     let download = world.begin(*root.cid()).unwrap();
     download.accept(&root).unwrap();
     let leaf = Block::new(cid::RAW, HashKind::Blake3, Bytes::from_static(b"x"));
-    assert!(matches!(
-        download.accept(&leaf),
-        Err(DownloadError::Malformed { .. })
-    ));
+    std::assert_matches!(download.accept(&leaf), Err(DownloadError::Malformed { .. }));
 }
 
 #[cfg(unix)]
@@ -401,8 +389,9 @@ fn names_and_symlinks_cannot_escape_the_output() {
     for name in ["..", "../up", "/abs", "", "a/b"] {
         let root = directory_of(&[(name, *leaf.cid())]);
         let download = world.begin(*root.cid()).unwrap();
-        assert!(
-            matches!(download.accept(&root), Err(DownloadError::Node { .. })),
+        std::assert_matches!(
+            download.accept(&root),
+            Err(DownloadError::Node { .. }),
             "{name}"
         );
         download.abandon().unwrap();
@@ -458,7 +447,7 @@ fn content_that_expands_beyond_the_limit_is_refused() {
     }
     let download = world.begin(*block.cid()).unwrap();
     let error = download.fill(&world.source).unwrap_err();
-    assert!(matches!(error, DownloadError::TooManyBlocks), "{error}");
+    std::assert_matches!(error, DownloadError::TooManyBlocks);
 }
 
 #[test]
@@ -471,10 +460,10 @@ fn a_sharded_directory_fills_an_empty_one_and_is_completed_unless_other_things_l
     }
     let made = import::import_path(&folder, &small(), &mut &world.source, &mut quiet).unwrap();
     let top = world.source.read(&made.root).unwrap();
-    assert!(matches!(
+    std::assert_matches!(
         unixfs::Node::decode(&made.root, &top),
         Ok(unixfs::Node::Shard(_))
-    ));
+    );
     let below = export::stat(&world.source, &made.root).unwrap().size();
     assert_eq!(below + top.len() as u64, made.dag_size);
     fs::create_dir(world.out()).unwrap();
@@ -485,7 +474,7 @@ fn a_sharded_directory_fills_an_empty_one_and_is_completed_unless_other_things_l
     }
     fs::write(world.out().join("mine"), "").unwrap();
     let refused = world.fetch(made.root, false);
-    assert!(matches!(refused, Err(DownloadError::OutputExists(_))));
+    std::assert_matches!(refused, Err(DownloadError::OutputExists(_)));
 }
 
 #[test]

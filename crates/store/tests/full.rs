@@ -65,7 +65,7 @@ fn a_full_disk_is_reported_loses_nothing_and_needs_no_restart() {
                 Err(error) => break error,
             }
         };
-        assert!(matches!(error, StorageError::Full { .. }), "{error:?}");
+        std::assert_matches!(error, StorageError::Full { .. });
         assert!(kept > 0);
         let check = |count: u32| {
             (0..count).for_each(|number| {
@@ -107,15 +107,16 @@ fn a_download_that_fills_the_disk_resumes_when_there_is_room() {
     // Another program fills the disk after the space was checked.
     let ballast = disk.path().join("ballast");
     std::fs::write(&ballast, vec![1; 5 << 20]).unwrap();
-    assert!(matches!(
+    std::assert_matches!(
         download.fill(&source),
         Err(DownloadError::Storage(StorageError::Full { .. }))
-    ));
+    );
     drop(download);
     assert!(!out.exists());
     let download = begin();
-    assert!(
-        matches!(download.local(&root), Err(DownloadError::NoSpace { .. })),
+    std::assert_matches!(
+        download.local(&root),
+        Err(DownloadError::NoSpace { .. }),
         "told before anything is fetched"
     );
     drop(download);

@@ -76,7 +76,7 @@ fn files_of_a_node_are_not_shared_under_any_path_or_name() {
     );
     assert_eq!(names(&own, &made.root), ["deep", "file", "way in"]);
     let secret = cid_of(cid::RAW, HashKind::Blake3, &key());
-    assert!(matches!(own.read(&secret), Err(ReadError::NotFound(_))));
+    std::assert_matches!(own.read(&secret), Err(ReadError::NotFound(_)));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_data_directory_itself_and_what_is_in_it_is_refused() {
     ] {
         let path = dir.path().join(path);
         let error = store.share(&path, &all(), 0, &mut quiet).unwrap_err();
-        assert!(matches!(error, ImportError::Own(_)), "{error}");
+        std::assert_matches!(error, ImportError::Own(_));
         let error = import::measure(&path, &all()).unwrap_err();
         assert!(error.to_string().contains("--data-dir"), "{error}");
     }
@@ -127,10 +127,7 @@ fn a_key_that_an_earlier_release_shared_is_not_given_out_any_more() {
     assert!(store.local(&made.root).is_some());
     fs::write(&file, key()).unwrap();
     assert_eq!(store.local(&made.root), None);
-    assert!(matches!(
-        store.read(&made.root),
-        Err(ReadError::Private { .. })
-    ));
+    std::assert_matches!(store.read(&made.root), Err(ReadError::Private { .. }));
 }
 
 #[test]

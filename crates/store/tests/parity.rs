@@ -188,10 +188,7 @@ fn small_files_share_shards_and_a_folder_that_is_gone_comes_back() {
             .all(|file| file.damage == Damage::Gone)
     );
     // 230,000 bytes in all, of which a half is spread over all shards.
-    assert!(matches!(
-        world.reconstruct(),
-        Err(ParityError::TooMuchLost { .. })
-    ));
+    std::assert_matches!(world.reconstruct(), Err(ParityError::TooMuchLost { .. }));
 
     for number in (0..640).step_by(2).skip(3) {
         let content = noise(&format!("note {number}"), 100 + number);

@@ -151,7 +151,7 @@ fn sockets_are_left_out_and_reported() {
     assert_eq!(left, [&socket]);
     let error =
         import::import_path(&socket, &small(), &mut &MemoryStore::new(), &mut quiet).unwrap_err();
-    assert!(matches!(error, ImportError::NotAFile(_)));
+    std::assert_matches!(error, ImportError::NotAFile(_));
     let error = import::import_path(
         &dir.path().join("nothing"),
         &small(),
@@ -159,7 +159,7 @@ fn sockets_are_left_out_and_reported() {
         &mut quiet,
     )
     .unwrap_err();
-    assert!(matches!(error, ImportError::NotFound(_)));
+    std::assert_matches!(error, ImportError::NotFound(_));
 }
 
 #[test]
@@ -182,10 +182,7 @@ fn a_file_that_grows_or_shrinks_while_it_is_read_is_an_error() {
         };
         let error = import::import_path(&path, &small(), &mut &MemoryStore::new(), &mut change)
             .unwrap_err();
-        assert!(
-            matches!(&error, ImportError::Changed(changed) if *changed == path),
-            "{error}"
-        );
+        std::assert_matches!(&error, ImportError::Changed(changed) if *changed == path);
     }
 }
 
@@ -203,7 +200,7 @@ fn an_import_can_be_cancelled() {
     };
     let store = store(&dir.path().join("store"));
     let error = store.share(&path, &small(), 0, &mut stop).unwrap_err();
-    assert!(matches!(error, ImportError::Cancelled));
+    std::assert_matches!(error, ImportError::Cancelled);
     assert!(store.roots().unwrap().is_empty());
 }
 
@@ -225,8 +222,6 @@ fn a_path_resolves_or_the_error_names_the_missing_component() {
         error.contains("\"deepr\"") && error.contains("which has \"deeper\""),
         "{error}"
     );
-    assert!(matches!(
-        resolve("sub/deeper/file/more"),
-        Err(export::ExportError::NotADirectory(cid)) if cid == file
-    ));
+    std::assert_matches!(resolve("sub/deeper/file/more"),
+        Err(export::ExportError::NotADirectory(cid)) if cid == file);
 }

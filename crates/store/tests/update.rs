@@ -336,17 +336,13 @@ fn links_in_place_of_the_destination_or_its_staging_are_refused() {
     let dir = term.world.dir.path().to_owned();
     let (running, _) = term.plan(root).unwrap();
     let second = term.plan(root);
-    assert!(matches!(
-        second,
-        Err(UpdateError::Download(why)) if matches!(*why, DownloadError::Busy(_))
-    ));
+    assert!(matches!(second,
+        Err(UpdateError::Download(why)) if matches!(*why, DownloadError::Busy(_))));
     drop(running);
     symlink("sender", dir.join(".out.peerglass-update")).unwrap();
     let refused = term.plan(root);
-    assert!(matches!(
-        refused,
-        Err(UpdateError::Download(why)) if matches!(*why, DownloadError::PartExists(_))
-    ));
+    assert!(matches!(refused,
+        Err(UpdateError::Download(why)) if matches!(*why, DownloadError::PartExists(_))));
     let file = term.world.import(b"a file");
     assert!(matches!(term.plan(file), Err(UpdateError::OtherKind(_))));
     symlink("out", dir.join("link")).unwrap();

@@ -143,5 +143,5 @@ fn a_directory_of_one_byte_more_is_sharded_and_read_back_whole() {
         assert_eq!(leaf, cid_of(cid::RAW, HashKind::Sha256, b"x"), "{name}");
     }
     let missing = export::resolve(&memory, &made.root, "not among them");
-    assert!(matches!(missing, Err(export::ExportError::NoEntry { .. })));
+    std::assert_matches!(missing, Err(export::ExportError::NoEntry { .. }));
 }

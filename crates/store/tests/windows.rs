@@ -112,7 +112,7 @@ fn a_directory_that_is_being_fetched_is_locked_against_other_stores() {
     let download = world.begin(root).unwrap();
     download.fill(&world.source).unwrap();
     let second = Download::begin(&other.store, root, &world.dir.path().join("OUT"), true, 0);
-    assert!(matches!(second, Err(DownloadError::Busy(_))), "{second:?}");
+    std::assert_matches!(second, Err(DownloadError::Busy(_)));
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn the_directory_of_a_running_node_is_not_shared() {
     let made = import::import_path(world.dir.path(), &small(), &mut &world.source, &mut quiet);
     let left_out = &made.unwrap().left_out[0];
     assert_eq!(left_out.path, world.store.dir());
-    assert!(matches!(left_out.why, Why::Own));
+    std::assert_matches!(left_out.why, Why::Own);
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn a_database_is_rewritten_and_stays_usable_if_that_is_refused() {
     let (mut file, _) = SavedFile::open(&path).unwrap();
     file.write(key(b"an old secret")).unwrap();
     file.write_and_erase(key(b"new")).unwrap();
-    assert!(matches!(SavedFile::open(&path), Err(SavedError::InUse(_))));
+    std::assert_matches!(SavedFile::open(&path), Err(SavedError::InUse(_)));
 
     let backup_program = File::options()
         .read(true)

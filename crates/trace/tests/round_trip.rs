@@ -222,26 +222,20 @@ fn a_file_that_was_cut_off_is_read_up_to_the_cut() {
         &[up(0), up(1)],
     );
     let rows: Vec<_> = Reader::new(&bytes[..bytes.len() - 5]).unwrap().collect();
-    assert!(
-        matches!(rows[..], [Ok(_), Err(ReadError::Truncated { line: 3 })]),
-        "{rows:?}"
-    );
+    std::assert_matches!(rows[..], [Ok(_), Err(ReadError::Truncated { line: 3 })]);
 }
 
 #[test]
 fn a_file_of_another_kind_or_schema_is_refused_with_its_reason() {
-    assert!(matches!(
-        Reader::new(&b"hello\n"[..]),
-        Err(ReadError::NoHeader)
-    ));
+    std::assert_matches!(Reader::new(&b"hello\n"[..]), Err(ReadError::NoHeader));
     let later = RunHeader {
         schema: 99,
         ..RunHeader::sim("x", 1)
     };
-    assert!(matches!(
+    std::assert_matches!(
         Reader::new(&json(&later, &[])[..]),
         Err(ReadError::Schema { found: 99 })
-    ));
+    );
 }
 
 #[test]
@@ -255,10 +249,10 @@ fn a_deeply_nested_value_is_an_error_and_no_stack_overflow() {
         .bytes(),
     );
     bytes.push(b'\n');
-    assert!(matches!(
+    std::assert_matches!(
         Reader::new(&bytes[..]).unwrap().next(),
         Some(Err(ReadError::Malformed { line: 2, .. }))
-    ));
+    );
 }
 
 #[test]
@@ -269,8 +263,5 @@ fn blank_lines_are_skipped_and_counted() {
     assert_eq!(rows.unwrap().len(), 1);
     bytes.extend(b"x\n");
     let last = Reader::new(&bytes[..]).unwrap().last();
-    assert!(matches!(
-        last,
-        Some(Err(ReadError::Malformed { line: 5, .. }))
-    ));
+    std::assert_matches!(last, Some(Err(ReadError::Malformed { line: 5, .. })));
 }

@@ -294,20 +294,20 @@ fn equal_runs_are_equal_bytes() {
 #[test]
 fn a_path_without_a_run_is_recognized() {
     let dir = tempfile::tempdir().unwrap();
-    assert!(matches!(Run::open(dir.path()), Err(OpenError::NotARun(_))));
-    assert!(matches!(
+    std::assert_matches!(Run::open(dir.path()), Err(OpenError::NotARun(_)));
+    std::assert_matches!(
         Run::open(&dir.path().join("nothing")),
         Err(OpenError::NotARun(_))
-    ));
+    );
     fs::write(
         dir.path().join("run.json"),
         "{\"format\":\"something else\"}",
     )
     .unwrap();
-    assert!(matches!(Run::open(dir.path()), Err(OpenError::NotARun(_))));
+    std::assert_matches!(Run::open(dir.path()), Err(OpenError::NotARun(_)));
 
     let refused = Recording::create(dir.path(), RunHeader::sim("x", 1), Capture::Full);
-    assert!(matches!(refused, Err(OpenError::Occupied(_))));
+    std::assert_matches!(refused, Err(OpenError::Occupied(_)));
     fs::remove_file(dir.path().join("run.json")).unwrap();
     recorded(dir.path(), (0..10).map(record));
     let text = fs::read_to_string(dir.path().join("run.json")).unwrap();
@@ -316,10 +316,10 @@ fn a_path_without_a_run_is_recognized() {
         text.replace("\"schema\":1", "\"schema\":99"),
     )
     .unwrap();
-    assert!(matches!(
+    std::assert_matches!(
         Run::open(dir.path()),
         Err(OpenError::Schema { found: 99, .. })
-    ));
+    );
 
     fs::write(dir.path().join("run.json"), text).unwrap();
     fs::write(dir.path().join("records/000000.parquet"), "PAR1 cut off").unwrap();
@@ -555,7 +555,7 @@ fn a_simulation_takes_the_place_of_a_run_only_once_it_has_records() {
     let node = dir.path().join("node");
     lived(&node, 0..10, true);
     let refused = Recording::create(&node, sim(), Capture::Full);
-    assert!(matches!(refused, Err(OpenError::Occupied(_))));
+    std::assert_matches!(refused, Err(OpenError::Occupied(_)));
     assert_eq!(Run::open(&node).unwrap().len(), 10);
 }
 

@@ -27,7 +27,7 @@ fn a_run_replaces_a_run_and_nothing_else() {
     )
     .unwrap();
     let refused = Recording::create(other.path(), RunHeader::sim("x", 1), Capture::Full);
-    assert!(matches!(refused, Err(OpenError::Occupied(_))));
+    std::assert_matches!(refused, Err(OpenError::Occupied(_)));
     let why = refused.err().unwrap().to_string();
     assert!(why.contains("choose an empty directory"), "{why}");
     assert_eq!(

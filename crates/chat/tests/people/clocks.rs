@@ -97,8 +97,5 @@ fn a_message_that_waited_is_dated_when_it_was_written_by_the_readers_clock() {
 fn a_newcomer_is_announced_once() {
     let mut alice = Harness::at(NOW, Config::default());
     let (_, effects) = join(&mut alice, Chat::new(&[5; 32], "bob"), 5);
-    assert!(
-        matches!(effects.events[..], [Event::Here(_)]),
-        "{effects:?}"
-    );
+    std::assert_matches!(effects.events[..], [Event::Here(_)], "{effects:?}");
 }

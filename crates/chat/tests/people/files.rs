@@ -53,7 +53,7 @@ fn a_large_file_arrives_as_it_was_while_three_of_ten_packets_are_lost() {
     });
     assert!(arrived == Some(&bytes), "the bytes differ, or never came");
     assert_eq!(progress(&sim, 0), Progress::Stored("bob".into()));
-    assert!(matches!(progress(&sim, 1), Progress::Stored(_)));
+    std::assert_matches!(progress(&sim, 1), Progress::Stored(_));
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_declined_file_is_not_sent_and_the_sender_is_notified() {
     run(&mut sim, 2);
     execute(&mut sim, 1, accept(false));
     run(&mut sim, 2);
-    assert!(matches!(progress(&sim, 0), Progress::Failed(_)));
+    std::assert_matches!(progress(&sim, 0), Progress::Failed(_));
     assert_eq!(sim.totals().message("FILE_CHUNK").sent, 0);
 }
 
@@ -95,7 +95,7 @@ fn a_transfer_fails_when_its_receiver_crashes() {
     sim.run_until(sim.now() + Duration::from_millis(200));
     crash(&mut sim, 1);
     run(&mut sim, 70);
-    assert!(matches!(progress(&sim, 0), Progress::Failed(_)));
+    std::assert_matches!(progress(&sim, 0), Progress::Failed(_));
 }
 
 /// A program that acknowledges an offer by the id of its file, sends pieces of 256 bytes and waits
@@ -196,6 +196,6 @@ fn a_share_ends_when_it_is_declined_or_a_week_old() {
     run(&mut old, 7 * 24 * 3600);
     for mut sim in [declined, old] {
         assert_eq!(stages(&mut sim), [None, None]);
-        assert!(matches!(progress(&sim, 0), Progress::Failed(_)));
+        std::assert_matches!(progress(&sim, 0), Progress::Failed(_));
     }
 }

@@ -62,10 +62,7 @@ fn the_game_of_the_rfc_is_understood() {
         [""; 0]
     );
     let board = alice.execute(play("bob", Some(8)));
-    assert!(
-        matches!(board.events[..], [Event::Refused { .. }]),
-        "it is over"
-    );
+    std::assert_matches!(board.events[..], [Event::Refused { .. }], "it is over");
 
     let false_result = sample("RESULT", "RESULT: WIN\nSYMBOL: O\nTURN: 9");
     let lied = alice.receive(12, &false_result.replace("WIN", "DRAW"));

@@ -85,5 +85,5 @@ fn a_post_that_reaches_fewer_than_all_says_so() {
     }
     let effects = alice.execute(post("news"));
     assert_eq!(effects.sent("POST").len(), 2);
-    assert!(matches!(&effects.events[0], Event::Warning(why) if why.contains("2 of 3")));
+    std::assert_matches!(&effects.events[0], Event::Warning(why) if why.contains("2 of 3"));
 }

@@ -108,10 +108,7 @@ fn the_lan_comes_first_and_a_message_on_both_paths_is_shown_once() {
     let [here, there] = alice.exchange(&mut bob, sent);
     assert_eq!(there.shown(), []);
     assert_eq!(here.states().last(), Some(&Delivery::Delivered));
-    assert!(matches!(
-        alice.chat.take_requests()[..],
-        [Request::Cancel { .. }]
-    ));
+    std::assert_matches!(alice.chat.take_requests()[..], [Request::Cancel { .. }]);
 }
 
 #[test]
@@ -120,10 +117,7 @@ fn a_block_declines_mail_and_cancels_what_waits() {
     bob.execute(dm("alice", "unsent"));
     bob.chat.take_requests();
     bob.call(|chat, cx| chat.block("alice", cx));
-    assert!(matches!(
-        bob.chat.take_requests()[..],
-        [Request::Cancel { .. }]
-    ));
+    std::assert_matches!(bob.chat.take_requests()[..], [Request::Cancel { .. }]);
     alice.execute(dm("bob", "hi"));
     assert_eq!(carry(&mut alice, &mut bob).shown(), []);
     assert_eq!(carry(&mut bob, &mut alice).states(), [Delivery::Failed]);

@@ -345,13 +345,13 @@ fn the_reserve_is_queried_when_closer_candidates_fail() {
 #[test]
 fn a_search_whose_only_contacts_are_late_waits_for_them_and_goes_on_from_there() {
     let mut lookup = Lookup::new(SHAPE, ME, &first(2), from(1));
-    assert!(matches!(
+    std::assert_matches!(
         (
             lookup.next(Time::ZERO, from(1)),
             lookup.next(Time::ZERO, from(1))
         ),
         (Next::Query(_), Next::Query(_))
-    ));
+    );
     let late = Time::from_secs(8);
     let later = Time::from_secs(10);
     assert_eq!(

@@ -304,7 +304,7 @@ fn a_provider_must_be_the_sender_and_have_an_address() {
         );
     }
     let both = add(vec![unknown, peer(PEER, vec![hex(ADDRESS)])]);
-    assert!(matches!(
+    std::assert_matches!(
         request_from_wire(both, Peer(0), 1, &mut book),
         Ok(Message::Request {
             request: Request::AddProvider {
@@ -313,7 +313,7 @@ fn a_provider_must_be_the_sender_and_have_an_address() {
             },
             ..
         })
-    ));
+    );
     assert_eq!(
         book.rows.len(),
         1,

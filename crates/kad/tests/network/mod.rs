@@ -247,12 +247,12 @@ fn unanswered_operations_end_by_their_deadline() {
     (0..59).for_each(|p| net.kill(Peer(p)));
     let before = net.now;
     let event = net.finish(Peer(59), |kad, cx| kad.find_node(Target::Name(name(1)), cx));
-    assert!(matches!(event, Event::Found { ref closest, .. } if closest.is_empty()));
+    std::assert_matches!(event, Event::Found { ref closest, .. } if closest.is_empty());
     assert!(net.now.since(before) <= net.config.operation_timeout + Duration::from_secs(1));
-    assert!(matches!(
+    std::assert_matches!(
         event.report().map(|r| r.outcome),
         Some(Outcome::Deadline | Outcome::NoPeers)
-    ));
+    );
     net.run(Duration::from_secs(20));
     assert_eq!(
         (

@@ -70,7 +70,7 @@ fn providers(net: &mut Net, peer: Peer, key: &Name, wanted: usize) -> Vec<Peer> 
             found.extend(providers);
         }
     }
-    assert!(matches!(ended, Event::ProvidersEnded { total, .. } if total == found.len()));
+    std::assert_matches!(ended, Event::ProvidersEnded { total, .. } if total == found.len());
     found.sort_unstable();
     found
 }
@@ -159,18 +159,18 @@ fn old_and_invalid_values_are_refused_where_they_are_put_and_where_they_arrive()
         kad.put_value(key("a"), &value(4, ""), cx)
     });
     assert_eq!(error, Err(PutError::Outdated));
-    assert!(matches!(
+    std::assert_matches!(
         net.with(Peer(3), |kad, cx| kad.put_value(key("a"), b"short", cx)),
         Err(PutError::Invalid(_))
-    ));
-    assert!(matches!(
+    );
+    std::assert_matches!(
         net.with(Peer(3), |kad, cx| kad.put_value(name(1), b"x", cx)),
         Err(PutError::Invalid(_))
-    ));
-    assert!(matches!(
+    );
+    std::assert_matches!(
         net.with(Peer(3), |kad, cx| kad.put_value(key("b"), &[0; 70_000], cx)),
         Err(PutError::TooLong { .. })
-    ));
+    );
     // A peer that has not seen version 5 puts version 4, and the replicas reject it.
     let ignorant = far(&net);
     assert_eq!(put(&mut net, ignorant, &key("a"), &value(4, "")), 0);
@@ -192,10 +192,7 @@ fn providers_are_found_as_many_as_wanted() {
     let mut net = Net::joined(200, config());
     for peer in [3, 77, 150].map(Peer) {
         let event = net.finish(peer, |kad, cx| kad.provide(name(1), cx));
-        assert!(
-            matches!(event, Event::Provided { replicas: 20, .. }),
-            "{event:?}"
-        );
+        std::assert_matches!(event, Event::Provided { replicas: 20, .. });
     }
     net.run(Duration::from_secs(1));
     assert_eq!(

@@ -362,10 +362,7 @@ fn the_largest_seeds_do_not_overflow() {
 #[test]
 fn a_simulator_panic_is_an_engine_error() {
     let error = catching_panics(7, || panic!("out of paper")).err().unwrap();
-    assert!(
-        matches!(&error, HuntError::Engine { seed: 7, .. }),
-        "{error:?}"
-    );
+    std::assert_matches!(&error, HuntError::Engine { seed: 7, .. });
     let message = error.to_string();
     assert!(
         message.contains("out of paper")

@@ -174,7 +174,7 @@ fn a_panic_in_show_is_a_crash_and_the_records_recover_after_a_restart() {
     };
     assert!(panic.message.contains("cannot show this") && !sim.alive(ME));
     let last = sim.recorder().1.last().unwrap();
-    assert!(matches!(last.what, What::Down { .. }), "{last:?}");
+    std::assert_matches!(last.what, What::Down { .. }, "{last:?}");
     assert_eq!(
         (Some(last.seq), last.time),
         (panic.record, Time::from_secs(2))

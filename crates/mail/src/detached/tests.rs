@@ -72,7 +72,7 @@ fn only_the_recipient_decrypts_and_only_what_is_intact_and_from_a_contact() {
     }
     let huge = Request::Encrypt(to, vec![0; MAX_DATA + 1].into());
     let reply = alice.detached(huge);
-    assert!(matches!(reply, Reply::Invalid(InvalidData::TooLong)));
+    std::assert_matches!(reply, Reply::Invalid(InvalidData::TooLong));
 }
 
 #[test]

@@ -177,10 +177,10 @@ fn an_oversized_content_type_is_not_sent() {
     let mut pair = Pair::new();
     let long = "x".repeat(Headers::MAX_CONTENT_TYPE + 1);
     pair.ask(true, Headers::new(Some(long), Priority::Normal));
-    assert!(matches!(
+    std::assert_matches!(
         pair.events[..],
         [(Event::Answered { answer: Err(_), .. }, _)]
-    ));
+    );
     assert_eq!(pair.frames, 0);
 }
 
@@ -208,10 +208,10 @@ fn a_transport_that_never_has_room_is_left_for_another() {
     pair.wait(Duration::from_secs(9));
     assert!(pair.events.is_empty());
     pair.wait(Duration::from_secs(2));
-    assert!(matches!(
+    std::assert_matches!(
         pair.events[..],
         [_, (Event::Answered { answer: Ok(_), .. }, _)]
-    ));
+    );
 }
 
 #[test]

@@ -77,10 +77,7 @@ fn a_message_larger_than_the_inbox_is_refused_and_blocks_no_other() {
     pair.run(1);
     let last = pair.machines[ALICE].app.events.last();
     let refused = State::Refused(Refusal::TooLong);
-    assert!(
-        matches!(last, Some(Event::Progress { state, .. }) if *state == refused),
-        "{last:?}"
-    );
+    std::assert_matches!(last, Some(Event::Progress { state, .. }) if *state == refused);
     pair.send_text("two");
     pair.config.room = 0;
     pair.run(1);

@@ -87,13 +87,10 @@ fn a_broadcast_reaches_the_online_contacts() {
     world.ask(0, Command::Cast { tag, topic, body });
     world.run_secs(1);
     let events = world.app(0).events.last();
-    assert!(
-        matches!(events, Some(Event::Told { tag: 9, reached: 3 })),
-        "{events:?}"
-    );
+    std::assert_matches!(events, Some(Event::Told { tag: 9, reached: 3 }));
     for peer in 1..4 {
         let received = world.app(peer).events.last();
-        assert!(matches!(received, Some(Event::Heard { topic, .. }) if topic == "news"));
+        std::assert_matches!(received, Some(Event::Heard { topic, .. }) if topic == "news");
     }
 }
 

@@ -220,10 +220,8 @@ fn receipts_report_sending_delivery_and_reading() {
         },
     );
     world.run(1);
-    assert!(matches!(
-        world.events(0),
-        [.., Event::Sent { .. }, Event::Delivered { .. }, Event::Read { id, .. }] if *id == sent
-    ));
+    std::assert_matches!(world.events(0),
+        [.., Event::Sent { .. }, Event::Delivered { .. }, Event::Read { id, .. }] if *id == sent);
 }
 
 #[test]
@@ -267,7 +265,7 @@ fn an_invalid_send_is_refused_with_its_cause() {
         Event::Refused(error) | Event::Failed { error, .. } => error,
         other => panic!("{other:?}"),
     });
-    assert!(matches!(
+    std::assert_matches!(
         errors.collect::<Vec<_>>()[..],
         [
             SendError::TooLong { limit: 4096, .. },
@@ -276,6 +274,6 @@ fn an_invalid_send_is_refused_with_its_cause() {
             SendError::OutboxFull,
             SendError::Expired,
         ]
-    ));
+    );
     assert_eq!((world.saved(0, "outbox"), world.saved(0, "public")), (0, 0));
 }

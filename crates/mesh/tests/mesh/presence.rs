@@ -26,7 +26,7 @@ fn peers_appear_are_renamed_and_time_out() {
     world.restart(2, &[1]);
     world.run(1);
     assert_eq!(present(&world, 0), ["carol", "p1*"]);
-    assert!(matches!(world.events(0), [_, _, Event::PeerUp(it)] if it.nickname == "carol"));
+    std::assert_matches!(world.events(0), [_, _, Event::PeerUp(it)] if it.nickname == "carol");
 
     world.unlink(1, 2);
     world.run(130);

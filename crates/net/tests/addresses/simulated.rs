@@ -151,7 +151,7 @@ fn strangers_beyond_the_limit_are_reported_and_not_added() {
     assert_eq!(error.kind(), ErrorKind::NotAccepted);
     assert_eq!(contacts(&mut world, &bob), [alice.key()]);
     let item = world.run(bob.next()).unwrap();
-    assert!(matches!(item, Some(Item::Stranger(it)) if it.card.key == carol.key()));
+    std::assert_matches!(item, Some(Item::Stranger(it)) if it.card.key == carol.key());
     world.crash("alice");
     bob.remove(alice.key());
     assert_eq!(dial(&mut world, &carol, ADDRESS), Ok(bob.key()));
@@ -182,7 +182,7 @@ fn a_discovered_peer_is_a_stranger_and_is_announced_to_until_it_is_lost() {
     report(&mut world, Change::Found(ADDRESS.parse().unwrap()));
     assert_eq!(announced.try_recv().unwrap().key, alice.key());
     let item = world.run(alice.next()).unwrap();
-    assert!(matches!(item, Some(Item::Stranger(it)) if it.card.key == bob.key()));
+    std::assert_matches!(item, Some(Item::Stranger(it)) if it.card.key == bob.key());
     assert_eq!(contacts(&mut world, &alice), []);
 
     report(&mut world, Change::Lost(ADDRESS.parse().unwrap()));

@@ -85,7 +85,7 @@ fn friends_hold_no_private_message_and_are_not_asked() {
     let sent = alice.send(key, Message::from("secret").private());
     let sent = world.run(sent).unwrap().unwrap();
     world.run_for(HOUR);
-    assert!(matches!(sent.state(), State::Queued | State::Sent));
+    std::assert_matches!(sent.state(), State::Queued | State::Sent);
     let frames = wire.take();
     assert!(
         frames

@@ -90,7 +90,7 @@ async fn a_revoked_user_is_cut_off_and_the_others_are_not() {
     }
     deliver(&alice, &carol, "still here").await;
     let again = covert.revoke("bob");
-    assert!(matches!(again, Err(CovertError::UnknownName(_))));
+    std::assert_matches!(again, Err(CovertError::UnknownName(_)));
     connect(&bob, &site.issue("bob")).await;
     assert_eq!(receive(&carol).await, b"revoked");
 }
@@ -162,7 +162,7 @@ async fn only_a_valid_ticket_learns_that_the_listener_is_full() {
     deliver(&bob, &carol, "hello").await;
     // A user's new connection takes the place of the old one, which may be half open.
     let signal = site.first_signal("bob", &line).await;
-    assert!(matches!(signal, Signal::Places(_)), "{signal:?}");
+    std::assert_matches!(signal, Signal::Places(_));
 }
 
 #[tokio::test]
@@ -194,7 +194,7 @@ async fn a_damaged_record_of_a_spent_ticket_admits_no_peer() {
 async fn wrong_settings_are_explained_without_their_secrets() {
     let site = Site::new().await;
     let error = site.covert("carol").issue("bob", DAY).unwrap_err();
-    assert!(matches!(error, CovertError::NoListener(_)), "{error}");
+    std::assert_matches!(error, CovertError::NoListener(_));
     let _listener = site.listener().await;
     let line = site.issue("bob");
     let url = &site.url;

@@ -181,7 +181,7 @@ fn a_wait_ends_when_the_contact_is_removed_or_the_peer_stops() {
         } else {
             bed.world.run(bed.alice.clone().close()).unwrap();
         }
-        assert!(matches!(bed.now(stopped), Err(SendError::Stopped(_))));
+        std::assert_matches!(bed.now(stopped), Err(SendError::Stopped(_)));
         assert_eq!(bed.alice.failure().is_some(), is_crash);
         bed.alice = bed.world.open("alice");
         assert_eq!(bed.received(), ["first"]);

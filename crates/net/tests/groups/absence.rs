@@ -137,7 +137,7 @@ fn replacing_a_member_moves_its_messages_and_counts_its_publications() {
     shop.replace(old.key(), new.card());
     assert!(read_later(&mut star.world, &archive).is_empty());
     let item = star.world.run_within(SECOND, new.next()).flatten();
-    assert!(matches!(item, Some(Item::Message(it)) if it.text() == Some("call me")));
+    std::assert_matches!(item, Some(Item::Message(it)) if it.text() == Some("call me"));
     let drained = star.world.run_within(SECOND, shop.drain());
     assert_eq!(*drained.unwrap().unwrap().missed(), [("ended", 3)].into());
 }

@@ -79,7 +79,7 @@ fn a_load_that_is_not_delivered_has_no_result() {
     let (alice, bob) = pair(&mut world);
     world.crash("bob");
     let outcome = world.run(Load::new(3).timeout(SECOND).run(&alice, bob));
-    assert!(matches!(outcome, Ok(Err(LoadError::Undelivered(_)))));
+    std::assert_matches!(outcome, Ok(Err(LoadError::Undelivered(_))));
 }
 
 #[tokio::test]
@@ -136,7 +136,7 @@ fn a_replay_has_the_names_the_faults_and_every_frame() {
 #[test]
 fn recording_does_not_change_a_run() {
     let plain = World::with(1, radio(), Config::default(), Box::new(Off));
-    assert!(matches!(plain.replay(), Err(NoReplay::NotRecorded)));
+    std::assert_matches!(plain.replay(), Err(NoReplay::NotRecorded));
     let [plain, recorded] = [plain, World::with_carriers(1, radio())].map(|mut world| {
         let packets = world.capture();
         run_with_faults(&mut world);

@@ -73,7 +73,7 @@ fn nothing_crosses_a_cut_link_until_it_is_healed() {
     let carol = world.introduce("alice", "carol").key;
     assert!(is_delivered(&mut world, &alice, carol, 1));
     while let Some(item) = world.run_within(MINUTE, bob.next()) {
-        assert!(matches!(item, Some(Item::Stranger(it)) if it.card.name == "carol"));
+        std::assert_matches!(item, Some(Item::Stranger(it)) if it.card.name == "carol");
     }
     world.introduce("alice", "bob");
     assert!(!is_delivered(&mut world, &alice, bob.key(), 1));

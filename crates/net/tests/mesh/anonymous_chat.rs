@@ -81,7 +81,7 @@ async fn anonymous_users_talk_under_their_keys_and_fetch_nothing_directly() {
         }
         _ => None,
     });
-    assert!(matches!(declined.await, Progress::Failed(_)));
+    std::assert_matches!(declined.await, Progress::Failed(_));
     assert_eq!(bob.chat().shares().count(), 0);
 }
 

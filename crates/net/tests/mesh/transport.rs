@@ -255,5 +255,5 @@ async fn mesh_keys_are_private_survive_a_restart_and_are_never_replaced() {
     file.write([Save { name, value }]).unwrap();
     drop(file);
     let opened = Ble::on(site.air.radio("carol"), site.file("carol")).await;
-    assert!(matches!(opened, Err(MeshError::Unreadable(_))));
+    std::assert_matches!(opened, Err(MeshError::Unreadable(_)));
 }

@@ -131,7 +131,7 @@ async fn garbage_and_idle_connections_do_not_keep_clients_out() {
         let mut stream = connect().await;
         stream.write_all(garbage).await.unwrap();
         let answer = in_time("the end of the stream", stream.read(&mut [0])).await;
-        assert!(matches!(answer, Ok(0) | Err(_)), "{answer:?}");
+        std::assert_matches!(answer, Ok(0) | Err(_));
     }
     let mut idle = Vec::new();
     for _ in 0..80 {

@@ -75,7 +75,7 @@ fn next_gives_the_released_broadcast_and_receive_adds_its_content_type() {
     let test = async {
         alice.broadcast("news", payload.clone()).await.unwrap();
         let first = bob.receive().await;
-        assert!(matches!(first, Some(Incoming::Broadcast(it)) if *it.payload() == payload));
+        std::assert_matches!(first, Some(Incoming::Broadcast(it)) if *it.payload() == payload);
         alice.broadcast("news", payload.clone()).await.unwrap();
         broadcast_as_released(&alice, payload.body().clone()).await;
         let expected = Broadcast {
@@ -84,7 +84,7 @@ fn next_gives_the_released_broadcast_and_receive_adds_its_content_type() {
             body: payload.body().clone(),
         };
         for _ in 0..2 {
-            assert!(matches!(bob.next().await, Some(Item::Broadcast(it)) if it == expected));
+            std::assert_matches!(bob.next().await, Some(Item::Broadcast(it)) if it == expected);
         }
     };
     world.run(test).unwrap();
@@ -127,5 +127,5 @@ fn a_timeout_follows_the_clock_of_the_world() {
     assert_eq!(early, Ok(Ok(())));
     world.crash("alice");
     let stopped = world.run(alice.timeout(minute, pending::<()>()));
-    assert!(matches!(stopped, Ok(Err(TimeoutError::Stopped(_)))));
+    std::assert_matches!(stopped, Ok(Err(TimeoutError::Stopped(_))));
 }

@@ -61,7 +61,7 @@ fn content_types_are_recognised_by_name_suffix_and_alias() {
     let why = Payload::from(JSON).decode::<Player>().unwrap_err();
     assert!(why.to_string().contains("application/octet-stream"));
     let why = labelled(PROTOBUF, Format::Text).decode_protobuf::<Player>();
-    assert!(matches!(why, Err(PayloadError::WrongFormat { .. })));
+    std::assert_matches!(why, Err(PayloadError::WrongFormat { .. }));
 }
 
 /// A type that panics if the payload reaches a decoder, which might allocate by a claimed length.
@@ -104,7 +104,7 @@ fn the_sender_and_the_receiver_have_the_same_depth_limit() {
     for encode in [Payload::json, Payload::msgpack] as [fn(&Value) -> _; 2] {
         assert_eq!(encode(&deepest).unwrap().decode().as_ref(), Ok(&deepest));
         let refused = encode(&json!([deepest]));
-        assert!(matches!(refused, Err(PayloadError::Unencodable { .. })));
+        std::assert_matches!(refused, Err(PayloadError::Unencodable { .. }));
     }
 }
 

@@ -93,5 +93,5 @@ fn subscriptions_end_when_the_peer_stops() {
     let (mut world, _alice, bob) = pair();
     let requests = bob.requests("a");
     let all = async { join!(requests.next(), requests.readable(), bob.clone().close()) };
-    assert!(matches!(world.run(all), Ok((None, false, ()))));
+    std::assert_matches!(world.run(all), Ok((None, false, ())));
 }

@@ -219,7 +219,7 @@ impl Case {
             }
             let call = scene.publisher.publish_with(publication);
             let result = scene.world.run_within(SECOND * 600, call);
-            assert!(matches!(result, Some(Ok(_))), "{self:?}: {result:?}");
+            std::assert_matches!(result, Some(Ok(_)), "{self:?}: {result:?}");
         }
     }
 

@@ -98,7 +98,7 @@ async fn traffic_on_an_old_link_does_not_report_a_tor_without_circuits_as_up() {
     stream.write_all(b"\0\x02hi").await.unwrap();
     drop(stream);
     let next = soon("a signal", poll_fn(|cx| alice.poll(cx))).await;
-    assert!(matches!(next, Signal::Lost(_)), "{next:?}");
+    std::assert_matches!(next, Signal::Lost(_));
     tor.has_circuit.send_replace(true);
     let next = soon("a signal", poll_fn(|cx| alice.poll(cx))).await;
     assert_eq!(next, Signal::Places(Vec::new()));

@@ -542,7 +542,7 @@ mod tests {
         assert_eq!(used(&mut connections), Some(1));
         connections.set_suspect(PEER, ConnectionId::new_unchecked(1), true);
         let (waiting, _answer) = opening();
-        assert!(matches!(connections.open(PEER, waiting), OpenAction::Dial));
+        std::assert_matches!(connections.open(PEER, waiting), OpenAction::Dial);
         // The peer cannot be dialled: it may be behind a NAT.
         let FailureAction::Open(attempts) = connections.failed(PEER, false) else {
             panic!("there are two connections")
@@ -564,10 +564,7 @@ mod tests {
                 ..connection(1)
             };
             assert!(connections.connected(PEER, relayed).is_empty());
-            assert!(matches!(
-                connections.open(PEER, opening().0),
-                OpenAction::Wait
-            ));
+            std::assert_matches!(connections.open(PEER, opening().0), OpenAction::Wait);
             let attempts = match punched {
                 true => connections.connected(PEER, connection(2)),
                 false => connections.release(PEER),
@@ -584,22 +581,16 @@ mod tests {
     fn after_a_broken_handshake_a_peer_is_dialled_again_for_those_who_wait() {
         let mut connections = Connections::default();
         let (waiting, _answer) = opening();
-        assert!(matches!(connections.open(PEER, waiting), OpenAction::Dial));
+        std::assert_matches!(connections.open(PEER, waiting), OpenAction::Dial);
         for _ in 1..MAX_HANDSHAKES {
-            assert!(matches!(
-                connections.failed(PEER, true),
-                FailureAction::Retry
-            ));
+            std::assert_matches!(connections.failed(PEER, true), FailureAction::Retry);
             assert!(connections.resume(PEER));
         }
         let failed = connections.failed(PEER, true);
-        assert!(matches!(failed, FailureAction::GiveUp(waiting) if waiting.len() == 1));
+        std::assert_matches!(failed, FailureAction::GiveUp(waiting) if waiting.len() == 1);
         // Without pending requests, the dial is not retried.
-        assert!(matches!(connections.want(PEER), OpenAction::Dial));
-        assert!(matches!(
-            connections.failed(PEER, true),
-            FailureAction::GiveUp(_)
-        ));
+        std::assert_matches!(connections.want(PEER), OpenAction::Dial);
+        std::assert_matches!(connections.failed(PEER, true), FailureAction::GiveUp(_));
         assert!(connections.peers.is_empty() && connections.dials == 0);
     }
 
@@ -607,12 +598,9 @@ mod tests {
     fn a_neighbour_is_dialled_again_until_it_is_connected() {
         let mut connections = Connections::default();
         connections.neighbour(PEER);
-        assert!(matches!(connections.want(PEER), OpenAction::Dial));
+        std::assert_matches!(connections.want(PEER), OpenAction::Dial);
         for before in 0..3 {
-            assert!(matches!(
-                connections.failed(PEER, false),
-                FailureAction::GiveUp(_)
-            ));
+            std::assert_matches!(connections.failed(PEER, false), FailureAction::GiveUp(_));
             assert_eq!(connections.neighbour_failed(PEER), Some(before));
             assert!(connections.resume(PEER));
         }
@@ -627,10 +615,7 @@ mod tests {
         let mut connections = Connections::default();
         let (waiting, _answer) = opening();
         connections.open(PEER, waiting);
-        assert!(matches!(
-            connections.failed(PEER, true),
-            FailureAction::Retry
-        ));
+        std::assert_matches!(connections.failed(PEER, true), FailureAction::Retry);
         let accepted = Connection {
             dialled: false,
             ..connection(1)
@@ -652,7 +637,7 @@ mod tests {
         let mut in_flight: VecDeque<_> = (0..MAX_DIALS as u32).map(Peer).collect();
         while let Some(peer) = in_flight.pop_front() {
             let action = connections.failed(peer, false);
-            assert!(matches!(action, FailureAction::GiveUp(all) if all.len() == 1));
+            std::assert_matches!(action, FailureAction::GiveUp(all) if all.len() == 1);
             done += 1;
             in_flight.extend(connections.next_dial());
         }

@@ -177,7 +177,7 @@ mod tests {
         let mut records = recorders.watch(Capture::Full).unwrap();
         assert_eq!(recorders.wants(), Capture::Full);
         (0..QUEUE as u64 + 5).for_each(|seq| recorders.record(&up(seq)));
-        (0..QUEUE).for_each(|_| assert!(matches!(records.try_recv(), Ok(Watched::Record(_)))));
+        (0..QUEUE).for_each(|_| std::assert_matches!(records.try_recv(), Ok(Watched::Record(_))));
         recorders.record(&up(10_000));
         assert_eq!(
             records.try_recv(),
@@ -186,7 +186,7 @@ mod tests {
                 until: 9_999
             })
         );
-        assert!(matches!(records.try_recv(), Ok(Watched::Record(record)) if record.seq == 10_000));
+        std::assert_matches!(records.try_recv(), Ok(Watched::Record(record)) if record.seq == 10_000);
         assert_eq!(recorders.lost(), 5);
         drop(records);
         recorders.record(&up(10_001));

@@ -75,10 +75,10 @@ async fn a_truncated_response_or_one_for_another_mapping_is_rejected() {
         [0, 1, 7, 24, 36, 41, 43].map(|at| [&whole[..at], &[0], &whole[at + 1..]].concat());
     for answer in truncated.chain(zeroed) {
         let result = map(&[ANNOUNCED, &answer]).await;
-        assert!(matches!(result, Err(PcpError::Malformed)), "{answer:?}");
+        std::assert_matches!(result, Err(PcpError::Malformed), "{answer:?}");
     }
     for length in 1..MAPPED_BY_NAT_PMP.len() {
         let result = map(&[OLD_VERSION, ADDRESS, ADDRESS, &MAPPED_BY_NAT_PMP[..length]]).await;
-        assert!(matches!(result, Err(PcpError::Malformed)), "{length}");
+        std::assert_matches!(result, Err(PcpError::Malformed), "{length}");
     }
 }

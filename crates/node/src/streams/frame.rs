@@ -289,10 +289,10 @@ mod tests {
     fn a_length_over_the_limit_is_refused_before_a_byte_of_the_body_is_there() {
         let mut bytes = Vec::new();
         peerglass_core::wire::put_varint(&mut bytes, 5 << 20);
-        assert!(matches!(
+        std::assert_matches!(
             read_all(&bytes, 4 << 20),
             Err(FrameError::Wire(WireError::TooLong { .. }))
-        ));
+        );
     }
 
     #[test]
@@ -315,7 +315,7 @@ mod tests {
         let reading = tokio::spawn(async move { reader.next(IDLE_TIMEOUT).await });
         tokio::time::advance(Duration::from_secs(1)).await;
         assert!(budget.free() >= (8 << 20) - INITIAL_ALLOCATION - 1024);
-        assert!(matches!(reading.await.unwrap(), Err(FrameError::Slow)));
+        std::assert_matches!(reading.await.unwrap(), Err(FrameError::Slow));
         assert_eq!(budget.free(), 8 << 20);
     }
 
@@ -326,10 +326,7 @@ mod tests {
         let mut large = Vec::new();
         put_frame(&mut large, &vec![7; 100_000]);
         let mut reader = FrameReader::new(Cursor::new(large), 4 << 20, budget.clone());
-        assert!(matches!(
-            reader.next(IDLE_TIMEOUT).await,
-            Err(FrameError::Memory)
-        ));
+        std::assert_matches!(reader.next(IDLE_TIMEOUT).await, Err(FrameError::Memory));
         let mut small = Vec::new();
         put_frame(&mut small, &[7; 100]);
         assert!(

@@ -37,7 +37,7 @@ fn an_item_is_found_without_a_query_on_its_lan_and_never_on_another() {
         asked: 0,
     };
     assert_eq!(outcomes[&2], found);
-    assert!(matches!(outcomes[&3], Event::NotFound { .. }));
+    std::assert_matches!(outcomes[&3], Event::NotFound { .. });
 }
 
 #[test]
@@ -62,5 +62,5 @@ fn a_late_joiner_queries_and_a_departed_provider_expires() {
     run(&mut sim, 300);
     find(&mut sim, Peer(9), 3, 1);
     run(&mut sim, 10);
-    assert!(matches!(outcomes(&sim)[&3], Event::NotFound { .. }));
+    std::assert_matches!(outcomes(&sim)[&3], Event::NotFound { .. });
 }

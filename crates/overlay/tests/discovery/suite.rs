@@ -154,7 +154,7 @@ fn finds<D: Discovery>() {
         assert_eq!(holders[..], [Peer(3 + 5 * (i % 10))]);
     }
     let absent = &outcomes[&2_000];
-    assert!(matches!(absent, Event::NotFound { .. }), "{absent:?}");
+    std::assert_matches!(absent, Event::NotFound { .. });
 }
 
 fn falls_silent<D: Discovery>() {

@@ -100,7 +100,7 @@ mod tests {
         let path = dir.path().join("index");
         let first = open_or_create(&Database::builder(), &path).unwrap();
         let second = open_or_create(&Database::builder(), &path);
-        assert!(matches!(second, Err(DatabaseError::DatabaseAlreadyOpen)));
+        std::assert_matches!(second, Err(DatabaseError::DatabaseAlreadyOpen));
         drop(first);
         open_or_create(&Database::builder(), &path).unwrap();
     }

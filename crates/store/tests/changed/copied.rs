@@ -81,7 +81,7 @@ fn a_part_with_foreign_data_is_refused_and_unchanged() {
         let before = snapshot(&world.part());
         fetch_nodes(&world, root);
         let refused = world.fetch(root, false);
-        assert!(matches!(refused, Err(DownloadError::PartExists(_))));
+        std::assert_matches!(refused, Err(DownloadError::PartExists(_)));
         assert!(snapshot(&world.part()) == before);
     }
 }

@@ -81,10 +81,7 @@ fn a_single_file_that_lacks_a_block_never_gets_its_name() {
     let root = world.import(&bytes);
     world.source.remove(&leaf(&bytes[4000..]));
     let refused = fetch_what_there_is(&world, root).finish_available();
-    assert!(matches!(
-        refused,
-        Err(DownloadError::Incomplete { missing: 1 })
-    ));
+    std::assert_matches!(refused, Err(DownloadError::Incomplete { missing: 1 }));
     assert!(!world.out().exists());
 }
 
@@ -141,7 +138,7 @@ fn a_file_replaces_the_part_of_a_folder_only_with_overwrite() {
     drop(fetch_what_there_is(&world, folder));
     let file = world.import(b"file");
     let refused = world.fetch(file, false);
-    assert!(matches!(refused, Err(DownloadError::PartExists(_))));
+    std::assert_matches!(refused, Err(DownloadError::PartExists(_)));
     world.fetch(file, true).unwrap();
     assert_eq!(fs::read(world.out()).unwrap(), b"file");
 }
@@ -156,7 +153,7 @@ fn a_users_file_in_the_place_of_another_downloads_part_survives_overwriting() {
     fs::rename(world.part(), world.dir.path().join("moved")).unwrap();
     fs::write(world.part(), "mine").unwrap();
     let refused = world.fetch(world.import(b"new"), true);
-    assert!(matches!(refused, Err(DownloadError::PartExists(_))));
+    std::assert_matches!(refused, Err(DownloadError::PartExists(_)));
     assert_eq!(fs::read(world.part()).unwrap(), b"mine");
 }
 
@@ -171,7 +168,7 @@ fn a_file_that_takes_the_temporary_name_after_an_incomplete_delivery_is_left_alo
     fs::write(world.part(), "mine").unwrap();
     for root in [old, world.directory(&[("kept", kept)])] {
         let refused = world.fetch(root, true);
-        assert!(matches!(refused, Err(DownloadError::PartExists(_))));
+        std::assert_matches!(refused, Err(DownloadError::PartExists(_)));
     }
     assert_eq!(fs::read(world.part()).unwrap(), b"mine");
 }

@@ -304,16 +304,13 @@ fn too_many_charts_are_refused() {
         (0..18_000).map(long_note).collect()
     };
     let why = exported("mermaid:parts", &rows, None, &with_steps()).unwrap_err();
-    assert!(
-        matches!(
-            why,
-            ExportError::ManyCharts {
-                parts: 101..,
-                limit: 100,
-                ..
-            }
-        ),
-        "{why}"
+    std::assert_matches!(
+        why,
+        ExportError::ManyCharts {
+            parts: 101..,
+            limit: 100,
+            ..
+        }
     );
 }
 

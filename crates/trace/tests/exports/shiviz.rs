@@ -256,17 +256,14 @@ fn oversized_clocks_are_refused_with_a_remedy() {
         &Options::default(),
     )
     .unwrap_err();
-    assert!(
-        matches!(
-            why,
-            ExportError::LargeClocks {
-                events: 10_000..40_000,
-                hosts: 400,
-                limit: 4_000_000,
-                ..
-            }
-        ),
-        "{why}"
+    std::assert_matches!(
+        why,
+        ExportError::LargeClocks {
+            events: 10_000..40_000,
+            hosts: 400,
+            limit: 4_000_000,
+            ..
+        }
     );
     assert!(
         ["4000000 entries", "peer in", "limit"]

@@ -175,10 +175,7 @@ fn errors_during_an_export_are_reported() {
         )
     };
     for format in Format::ALL {
-        assert!(
-            matches!(full(format), Err(ExportError::Write(_))),
-            "{format}"
-        );
+        std::assert_matches!(full(format), Err(ExportError::Write(_)), "{format}");
         let rows = [
             Ok(row(1, 0, 0, None, "up")),
             Err(ReadError::Truncated { line: 3 }),
@@ -191,7 +188,7 @@ fn errors_during_an_export_are_reported() {
             rows.into_iter(),
             &mut Vec::new(),
         );
-        assert!(matches!(cut, Err(ExportError::Read(_))), "{format}");
+        std::assert_matches!(cut, Err(ExportError::Read(_)), "{format}");
         let rows = [row(1, 0, 0, None, "up"), row(1, 0, 0, None, "down")].map(Ok::<_, ReadError>);
         let mixed = export::write(
             format,
@@ -201,8 +198,9 @@ fn errors_during_an_export_are_reported() {
             rows.into_iter(),
             &mut Vec::new(),
         );
-        assert!(
-            matches!(mixed, Err(ExportError::Order { seq: 1, after: 1 })),
+        std::assert_matches!(
+            mixed,
+            Err(ExportError::Order { seq: 1, after: 1 }),
             "{format}"
         );
     }

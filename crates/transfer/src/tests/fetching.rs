@@ -234,7 +234,7 @@ fn a_block_stored_meanwhile_is_not_waited_for() {
     bench.fetch(leaf(0), &[A]);
     bench.local(leaf(0), &[]);
     assert_eq!(bench.wants(), [(A, 'C', leaf(0))]);
-    assert!(matches!(bench.events()[..], [Event::Done { .. }]));
+    std::assert_matches!(bench.events()[..], [Event::Done { .. }]);
 }
 
 #[test]
@@ -251,7 +251,7 @@ fn a_block_that_arrived_and_is_not_in_the_store_ends_the_fetch_with_advice() {
         );
     }
     bench.missing(&[node(0)]);
-    assert!(matches!(bench.failure(), FetchError::NotKept { .. }));
+    std::assert_matches!(bench.failure(), FetchError::NotKept { .. });
 }
 
 #[test]
@@ -261,11 +261,11 @@ fn a_hostile_dag_is_refused() {
     bench.config.depth = 1;
     bench.fetch(node(0), &[A]);
     bench.local(node(0), &[leaf(1), leaf(2), leaf(3), leaf(4)]);
-    assert!(matches!(bench.failure(), FetchError::TooManyLinks { .. }));
+    std::assert_matches!(bench.failure(), FetchError::TooManyLinks { .. });
     bench.fetch(node(0), &[A]);
     bench.local(node(0), &[node(1)]);
     bench.local(node(1), &[node(2)]);
-    assert!(matches!(bench.failure(), FetchError::TooDeep { limit: 1 }));
+    std::assert_matches!(bench.failure(), FetchError::TooDeep { limit: 1 });
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn fetches_beyond_the_bound_are_refused_at_once() {
     bench.config.fetches = 1;
     bench.fetch(node(0), &[A]);
     bench.act(|transfer, cx| transfer.fetch(node(1), &[A], cx));
-    assert!(matches!(bench.failure(), FetchError::Busy { limit: 1 }));
+    std::assert_matches!(bench.failure(), FetchError::Busy { limit: 1 });
 }
 
 #[test]
@@ -288,10 +288,7 @@ fn a_neighbour_is_asked_whether_it_has_the_root_and_for_the_block_only_then() {
     bench.presence(B, node(0), true);
     assert_eq!(bench.wants(), [(B, 'B', node(0))]);
     bench.block(B, node(0));
-    assert!(matches!(
-        bench.events()[..],
-        [Event::Arrived { from: B, .. }, ..]
-    ));
+    std::assert_matches!(bench.events()[..], [Event::Arrived { from: B, .. }, ..]);
 }
 
 #[test]
@@ -353,7 +350,7 @@ fn one_block_is_fetched_without_what_it_links_to() {
     bench.local(node(0), &[leaf(1), leaf(2)]);
     let done =
         |event: &Event| matches!(event, Event::Done { operation: of, .. } if *of == operation);
-    assert!(matches!(&bench.events()[..], [event] if done(event)));
+    std::assert_matches!(&bench.events()[..], [event] if done(event));
 }
 
 #[test]

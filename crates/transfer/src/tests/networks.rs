@@ -127,12 +127,9 @@ fn a_silent_source_is_eventually_dropped() {
     net.fetch(me, dag.root, &seeders);
     net.run(HOUR);
     let (_, reason, at) = net.host(me).failed[0].clone();
-    assert!(
-        matches!(
-            reason,
-            FetchError::TimedOut { .. } | FetchError::AllSourcesFailed { silent: 1, .. }
-        ),
-        "{reason:?}"
+    std::assert_matches!(
+        reason,
+        FetchError::TimedOut { .. } | FetchError::AllSourcesFailed { silent: 1, .. }
     );
     assert!(at < Time::from_secs(125));
 }
@@ -340,12 +337,9 @@ fn when_all_sources_are_gone_the_fetch_fails_and_says_how() {
     net.fetch(me, dag.root, &seeders);
     net.run(HOUR);
     let (_, reason, at) = net.host(me).failed[0].clone();
-    assert!(
-        matches!(
-            reason,
-            FetchError::AllSourcesFailed { sources: 3, .. } | FetchError::TimedOut { .. }
-        ),
-        "{reason:?}"
+    std::assert_matches!(
+        reason,
+        FetchError::AllSourcesFailed { sources: 3, .. } | FetchError::TimedOut { .. }
     );
     assert!(at < Time::from_secs(200));
 }
@@ -445,10 +439,7 @@ fn a_fetch_that_skips_gets_all_that_its_source_has_and_blames_it_for_the_rest() 
     assert!(net.hosts[me.index()].store == net.hosts[sender.index()].store);
     let host = net.host(me);
     let reason = &host.failed[0].1;
-    assert!(
-        matches!(reason, FetchError::AllSourcesFailed { without: 1, .. }),
-        "{reason:?}"
-    );
+    std::assert_matches!(reason, FetchError::AllSourcesFailed { without: 1, .. });
     assert_eq!((host.done.len(), host.transfer.in_flight()), (0, 0));
 }
 

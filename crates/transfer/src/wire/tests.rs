@@ -219,10 +219,10 @@ fn frame_lengths_are_read_as_they_come_and_bounded() {
         frame_length(&[0x80, 0x80, 0x80, 0x02]),
         Ok(Some((4, FRAME_LIMIT)))
     );
-    assert!(matches!(
+    std::assert_matches!(
         frame_length(&[0x81, 0x80, 0x80, 0x02]),
         Err(WireError::TooLong { .. })
-    ));
+    );
     assert_eq!(frame_length(&[0x80, 0x00]), Err(WireError::Varint));
     assert_eq!(
         frame_length(&[0x80; 5]),
@@ -247,11 +247,9 @@ fn hostile_messages_are_errors() {
         );
     }
     let many = [0x22, 0x08, 0x0a, 0x06, 0x01, 0x55, 0x00, 0x02, 1, 2].repeat(20_000);
-    assert!(
-        matches!(
-            WireMessage::decode(&Bytes::from(many)),
-            Err(WireError::TooLong { .. })
-        ),
+    std::assert_matches!(
+        WireMessage::decode(&Bytes::from(many)),
+        Err(WireError::TooLong { .. }),
         "a message of too many presences"
     );
     let mut large = vec![0x12];

@@ -248,7 +248,7 @@ fn a_panic_is_reported_with_its_message() {
     let (mut peer, _) = peer();
     let mut world = TestWorld::default();
     let turn = peer.on_frame(Peer(1), &u64::MAX.to_be_bytes(), &mut world);
-    assert!(matches!(turn, Turn::Save(_)));
+    std::assert_matches!(turn, Turn::Save(_));
     peer.saved(&mut world);
     let turn = peer.on_frame(Peer(1), &1_u64.to_be_bytes(), &mut world);
     assert_eq!(turn, Turn::Panicked("small numbers".to_owned()));
@@ -264,7 +264,7 @@ fn a_peer_is_remembered_while_a_message_to_it_waits_for_the_disk() {
         held
     };
     let turn = peer.on_frame(Peer(4), &7_u64.to_be_bytes(), &mut world);
-    assert!(matches!(turn, Turn::Save(_)));
+    std::assert_matches!(turn, Turn::Save(_));
     assert_eq!(held(&peer), [Peer(4)]);
     peer.saved(&mut world);
     assert_eq!(held(&peer), []);

@@ -349,7 +349,7 @@ mod tests {
         let at = Some(4);
         assert_eq!(ask("PLAY bob 4"), Command::Play { with: name, at });
         for line in ["group create", "send cat.jpg", "play", "play bob x", "like"] {
-            assert!(matches!(read(line, false), ParsedLine::Usage(_)), "{line}");
+            std::assert_matches!(read(line, false), ParsedLine::Usage(_), "{line}");
         }
     }
 

@@ -353,7 +353,7 @@ mod tests {
     async fn an_onion_name_is_not_resolved() {
         for url in ["ws://abc.onion", "wss://abc.ONION.:8443/path"] {
             let opened = Dialler::default().open(&url.parse().unwrap()).await;
-            assert!(matches!(opened, Err(DialError::Onion)), "{url}");
+            std::assert_matches!(opened, Err(DialError::Onion), "{url}");
         }
     }
 

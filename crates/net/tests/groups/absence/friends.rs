@@ -20,14 +20,14 @@ fn a_hub_that_is_a_friend_holds_messages_and_publications_for_a_member_that_has_
     let sent = world.run(alice.send(to, "call me")).unwrap().unwrap();
     let orders = publish(world, &alice, 3);
     world.run_for(SECOND * 20);
-    assert!(matches!(sent.state(), State::Held { .. }));
+    std::assert_matches!(sent.state(), State::Held { .. });
     world.run(alice.close()).unwrap();
 
     let bob = star.join("bob");
     let archive = subscribe(&mut star.world, &bob, durable());
     assert_eq!(read_later(&mut star.world, &archive), orders);
     let item = star.world.run_within(SECOND, bob.next()).flatten();
-    assert!(matches!(item, Some(Item::Message(it)) if it.text() == Some("call me")));
+    std::assert_matches!(item, Some(Item::Message(it)) if it.text() == Some("call me"));
 }
 
 #[test]

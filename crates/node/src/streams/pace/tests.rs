@@ -94,7 +94,7 @@ async fn a_frame_times_out_below_the_slowest_rate_and_soon_after_a_stall() {
     let (mut writer, _reader) = pipe(Arc::default());
     let mut pace = Pace::new(None, began + 10 * SECOND);
     let written = pace.write(&mut writer, &vec![0; MIB as usize]).await;
-    assert!(matches!(written, Err(FrameError::Slow)));
+    std::assert_matches!(written, Err(FrameError::Slow));
     assert_eq!(began.elapsed().as_secs(), 10);
 }
 

@@ -86,10 +86,7 @@ fn a_want_answered_with_a_wrong_block_moves_to_the_next_source() {
     bench.block(A, leaf(667));
     assert_eq!(bench.events(), []);
     bench.block(A, leaf(668));
-    assert!(matches!(
-        bench.events()[..],
-        [Event::Misbehaved { peer: A, .. }]
-    ));
+    std::assert_matches!(bench.events()[..], [Event::Misbehaved { peer: A, .. }]);
 }
 
 #[test]
@@ -116,5 +113,5 @@ fn a_wanted_block_counts_only_from_a_peer_that_was_told_of_the_want() {
     assert_eq!(bench.transfer.ledger().total().unasked, 0);
     bench.act(|transfer, cx| transfer.on_source_lost(A, cx));
     bench.block(A, leaf(0));
-    assert!(matches!(bench.events()[..], [.., Event::Done { .. }]));
+    std::assert_matches!(bench.events()[..], [.., Event::Done { .. }]);
 }
