@@ -43,7 +43,7 @@ PYODIDE = Target("wasm32-unknown-emscripten", "pyemscripten_2025_0_wasm32")
 PYODIDE_FLAGS = "-Crelocation-model=pic -Csymbol-mangling-version=v0"
 
 # Where rustup lacks a target, and for Pyodide. It is older than the workspace's `rust-version`,
-# because not every mirror of conda-forge has that. Only tests may therefore use newer features.
+# because not every mirror of conda-forge has that. What it compiles can use no newer feature.
 _CONDA_RUST = "1.96.0"
 # For every build whose compiler may be that one.
 CARGO_FLAGS = ["--locked", "--ignore-rust-version"]

@@ -8,10 +8,10 @@ use std::process::Command;
 
 use uniffi::{GenerateOptions, TargetLanguage};
 
-/// Returns the shared library, which Cargo builds beside this program.
+/// Returns the shared library, which `cargo xtask test` builds first.
 fn library() -> PathBuf {
     let name = format!("{DLL_PREFIX}peerglass_mobile{DLL_SUFFIX}");
-    std::env::current_exe().unwrap().with_file_name(name)
+    test_support::target_dir().join("debug").join(name)
 }
 
 fn generate(language: TargetLanguage, folder: &Path) {
