@@ -86,7 +86,7 @@ pub struct Config {
     /// ones. It doubles with each retry. A fetch that waits for its turn in a swarm searches less
     /// often.
     pub retry: Duration,
-    /// The maximum interval between retries. A fetch that has no source left retries more often.
+    /// The maximum interval between retries. Without a source, it is at most `patience_alone / 6`.
     pub retry_max: Duration,
     /// The idle timeout: a fetch fails after this long without progress.
     pub patience: Duration,

@@ -33,6 +33,10 @@ pub(super) fn build(selection: &Selection) -> Result<Tally, Failure> {
         let libraries = package_flags(["peerglass", "peerglass-workbench"]);
         tally.add(cargo(&["--lib"], libraries)?);
     }
+    if selection.crates.contains(MOBILE) {
+        // Its tests load the shared library.
+        tally.add(cargo(&["--lib"], package_flags([MOBILE]))?);
+    }
     if selection.has_rust() && tally.failed == 0 {
         tally.add(cargo(&["--tests"], packages(selection))?);
     }
