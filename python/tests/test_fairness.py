@@ -93,13 +93,13 @@ def test_frozen_peers_delay_lookups_as_much_under_any_number(protocol: Any) -> N
 
 
 class Uploader(pg.Protocol):
-    def start(self, cx):
-        self.arrivals = []
+    def start(self, cx: pg.Context) -> None:
+        self.arrivals: list[int] = []
 
-    def on_command(self, size, cx):
+    def on_command(self, size: int, cx: pg.Context) -> None:
         cx.send(cx.peers[0], "file", size=size)
 
-    def on_message(self, sender, message, cx):
+    def on_message(self, sender: int, message: str, cx: pg.Context) -> None:
         self.arrivals.append(sender)
 
 

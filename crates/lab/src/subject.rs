@@ -92,9 +92,8 @@ pub trait Subject: Default + DeserializeOwned + Send + Sync + 'static {
     /// thread.
     const SENDS_BULK: bool = false;
 
-    /// True if a peer that restarts with its disk is given its bootstrap peers again, because the
-    /// protocol saves other state but no contacts.
-    #[doc(hidden)]
+    /// True if a simulation repeats [`Subject::join`] at every restart, and not only after a lost
+    /// disk. Set it if [`Protocol::restore`] returns a peer without contacts.
     const JOINS_AT_RESTART: bool = false;
 
     /// A faster model checker. Set it to `Some(search::of::<Self>)` if the protocol's states
