@@ -1,11 +1,12 @@
 """Builds the wheel for Pyodide: the lab alone, without anything that students must not see."""
 
+import os
 import sys
 import tempfile
 from pathlib import Path
 from zipfile import ZIP_DEFLATED, ZipFile
 
-from targets import CARGO_FLAGS, PYODIDE, PYODIDE_FLAGS, conda_rust
+from targets import PYODIDE, rustup
 from tools import DIR, RELEASE, STEM, alias, conda, maturin, run
 
 WHEEL = RELEASE / f"{STEM}-cp311-abi3-{PYODIDE.tag}.whl"
@@ -34,7 +35,7 @@ SMALL = {
 
 def build() -> None:
     RELEASE.mkdir(parents=True, exist_ok=True)
-    flags = [*CARGO_FLAGS, "--no-default-features", "--profile", "release"]
+    flags = ["--locked", "--no-default-features", "--profile", "release"]
     flags += ["--target", PYODIDE.triple, "--target-dir", DIR / "build"]
     flags += ["--config", "profile.release.opt-level=3"]
     for crate, level in SMALL.items():
@@ -51,11 +52,14 @@ def environment() -> dict[str, str]:
     for tool in ("emcc", "emar"):
         source = folder / f"lib/emscripten-{EMSCRIPTEN}/{tool}.py"
         alias(folder / "aliases" / tool, sys.executable, source)
-    # The standard library of rustup has the default symbol names.
-    env = conda_rust(PYODIDE.triple)
-    return env | {
-        "PATH": f"{folder}/aliases:{env['PATH']}",
-        "RUSTFLAGS": PYODIDE_FLAGS,
+    rustup("component", "add", "rust-src")
+    return os.environ | {
+        "PATH": f"{folder}/aliases:{os.environ['PATH']}",
+        # An extension is a shared library, so all its code must be relocatable. Cargo therefore
+        # compiles the standard library too, which is an unstable feature.
+        "RUSTFLAGS": "-Crelocation-model=pic",
+        "CARGO_UNSTABLE_BUILD_STD": "std,panic_abort",
+        "RUSTC_BOOTSTRAP": "1",
         "CFLAGS_wasm32_unknown_emscripten": "-fPIC",
         "MATURIN_PYEMSCRIPTEN_PLATFORM_VERSION": "2025_0",
     }

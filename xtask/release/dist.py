@@ -2,6 +2,7 @@
 
 import argparse
 import hashlib
+import os
 import shutil
 import sys
 import tempfile
@@ -9,7 +10,7 @@ from pathlib import Path
 
 import browser_wheel
 import sources
-from targets import AVAILABLE, CARGO_FLAGS, HOST, TARGETS, mingw, rust, validate
+from targets import AVAILABLE, HOST, TARGETS, add_standard_library, mingw, validate
 from tools import DIR, NOTICES, RELEASE, ROOT, STEM, alias, maturin, pypi, run
 
 MAX_WHEEL_BYTES = 40_000_000
@@ -45,7 +46,7 @@ def build(name: str, profile: str) -> Path:
     """Builds the wheel of a target, and returns its program."""
     triple, tag = TARGETS[name]
     env = environment(name)
-    flags = [*CARGO_FLAGS, "--profile", profile, "--target", triple, "--target-dir", DIR / "build"]
+    flags = ["--locked", "--profile", profile, "--target", triple, "--target-dir", DIR / "build"]
     # maturin then refuses a module that needs a newer glibc or any other library.
     audit = ["--compatibility", MANYLINUX, "--auditwheel=check"] if "linux" in name else []
     run(maturin(), "build", *flags, *audit, "--out", RELEASE, env=env)
@@ -56,7 +57,7 @@ def build(name: str, profile: str) -> Path:
     # With both packages, Cargo chooses the wheel's features and compiles no library again. The
     # default members would add the features of the tests.
     packages = ["--package=peerglass", "--package=peerglass-py"]
-    run(env["CARGO"], "build", *flags, *packages, "--bin=peerglass", env=env)
+    run("cargo", "build", *flags, *packages, "--bin=peerglass", env=env)
     folder = DIR / "build" / triple / ("debug" if profile == "dev" else profile)
     return folder / ("peerglass.exe" if "windows" in name else "peerglass")
 
@@ -65,8 +66,9 @@ def environment(name: str) -> dict[str, str]:
     """Returns the environment that selects the compilers and the linker of a target."""
     triple = TARGETS[name].triple
     key = triple.replace("-", "_")
+    add_standard_library(triple)
     # Without this, AWS-LC needs NASM for Windows.
-    env = rust(triple) | {"AWS_LC_SYS_PREBUILT_NASM": "1"}
+    env = os.environ | {"AWS_LC_SYS_PREBUILT_NASM": "1"}
     cc, linker = f"CC_{key}", f"CARGO_TARGET_{key.upper()}_LINKER"
     if "linux" in name:
         # `maturin --zig` and `cargo zigbuild` each write a wrapper like this one. With two linkers,

@@ -1,15 +1,12 @@
-"""The targets of a release, and a Rust toolchain for each."""
+"""The targets of a release, and their standard libraries."""
 
-import os
 import platform
 import shutil
-import subprocess
 import sys
-import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from tools import DIR, conda, debian, once, run
+from tools import debian, run
 
 
 class Target(NamedTuple):
@@ -38,15 +35,6 @@ if HOST == "linux-x86_64":
 
 # The lab alone, for browsers. It has a wheel and no program.
 PYODIDE = Target("wasm32-unknown-emscripten", "pyemscripten_2025_0_wasm32")
-# An extension is a shared library, so all its code must be relocatable. Emscripten 4.0.9 refuses
-# the dollar signs in Rust's default symbol names.
-PYODIDE_FLAGS = "-Crelocation-model=pic -Csymbol-mangling-version=v0"
-
-# Where rustup lacks a target, and for Pyodide. It is older than the workspace's `rust-version`,
-# because not every mirror of conda-forge has that. What it compiles can use no newer feature.
-_CONDA_RUST = "1.96.0"
-# For every build whose compiler may be that one.
-CARGO_FLAGS = ["--locked", "--ignore-rust-version"]
 
 
 def validate(names: list[str]) -> None:
@@ -59,58 +47,15 @@ def validate(names: list[str]) -> None:
             sys.exit(f"error: the target `{name}` {why}: choose from {', '.join(known)}")
 
 
-def rust(triple: str) -> dict[str, str]:
-    """Returns an environment whose `CARGO` has the standard library of `triple`."""
-    env = {"CARGO": "cargo", **os.environ}
-    if Path(run("rustc", "--print", "target-libdir", "--target", triple)).exists():
-        return env
-    # That folder shows that rustup has failed before.
-    if not (DIR / "rust").exists() and shutil.which("rustup"):
-        if subprocess.run(["rustup", "target", "add", triple]).returncode == 0:
-            return env
-        print(f"rustup cannot add {triple}: using the Rust of conda-forge", flush=True)
-    if HOST != "linux-x86_64":
-        sys.exit(f"error: Rust lacks the target {triple}: run `rustup target add {triple}`")
-    return conda_rust(triple)
+def add_standard_library(triple: str) -> None:
+    if not Path(run("rustc", "--print", "target-libdir", "--target", triple)).exists():
+        rustup("target", "add", triple)
 
 
-def conda_rust(triple: str) -> dict[str, str]:
-    """Like `rust`, but always returns the toolchain of conda-forge."""
-    libraries = [f"rust-std-{TARGETS[name].triple}" for name in (HOST, "macos-aarch64")]
-    packages = [f"{name}={_CONDA_RUST}" for name in ("rust", "rust-src", *libraries)]
-    # Their dependencies are a second C compiler.
-    folder = conda("rust", "--no-deps", *packages)
-    env = os.environ | {"CARGO": str(folder / "bin/cargo"), "RUSTC": str(folder / "bin/rustc")}
-    env["PATH"] = f"{folder}/bin:{env['PATH']}"
-    if f"rust-std-{triple}" not in libraries:
-        once(f"rust/lib/rustlib/{triple}", _CONDA_RUST, lambda to: _compile_std(triple, to, env))
-    return env
-
-
-def _compile_std(triple: str, folder: Path, env: dict[str, str]) -> None:
-    """Puts a standard library where rustup would, so that later builds need no unstable flag."""
-    # Link-time optimisation needs the bitcode.
-    env = env | {"RUSTC_BOOTSTRAP": "1", "RUSTFLAGS": "-Cembed-bitcode=yes"}
-    lib = folder / "lib"
-    if "windows" in triple:
-        env["PATH"] = f"{mingw()}:{env['PATH']}"
-    elif triple == PYODIDE.triple:
-        env["RUSTFLAGS"] += f" {PYODIDE_FLAGS}"
-    with tempfile.TemporaryDirectory() as name:
-        crate = Path(name)
-        (crate / "lib.rs").touch()
-        (crate / "Cargo.toml").write_text(
-            'package = { name = "empty", edition = "2024" }\nlib.path = "lib.rs"\n[workspace]'
-        )
-        build = ["build", "--quiet", "--release", "-Zbuild-std=std,panic_abort"]
-        run(env["CARGO"], *build, "--target", triple, "--target-dir", crate, cwd=crate, env=env)
-        unused = shutil.ignore_patterns("libempty-*", "*.d")
-        shutil.copytree(crate / triple / "release/deps", lib, ignore=unused)
-    if "windows" in triple:
-        # Cargo does not build the start-up objects that this target links.
-        for source in (folder.parent / "src/rust/library/rtstartup").glob("*.rs"):
-            flags = ["-Awarnings", "-Cpanic=abort", "--emit=obj", "--target", triple]
-            run(env["RUSTC"], *flags, "-o", lib / f"{source.stem}.o", source, env=env)
+def rustup(*arguments: str) -> None:
+    if not shutil.which("rustup"):
+        sys.exit(f"error: this needs `rustup {' '.join(arguments)}`: install Rust with rustup")
+    run("rustup", *arguments)
 
 
 def mingw() -> Path:

@@ -64,8 +64,6 @@ def conda(name: str, *arguments: str) -> Path:
                 *arguments,
                 env=env,
             )
-        # Rust's manuals are large.
-        shutil.rmtree(folder / "share/doc", ignore_errors=True)
 
     return once(name, arguments, install)
 

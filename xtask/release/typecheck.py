@@ -4,12 +4,15 @@ Build scripts compile C, which needs each system's headers. A type check never r
 scripts that write empty files replace the C compiler and the archiver.
 """
 
-from targets import CARGO_FLAGS, TARGETS, rust
+import os
+
+from targets import TARGETS, add_standard_library
 from tools import DIR, run, script
 
+# A compiler that accepts `-?` is taken for Microsoft's.
 COMPILER = """\
 while [ $# -gt 0 ]; do
-    case $1 in -E) echo '"clang"' ;; -o) : >"$2" ;; esac
+    case $1 in '-?') exit 1 ;; -E) echo '"clang"' ;; -o) : >"$2" ;; esac
     shift
 done"""
 ARCHIVER = """echo '!<arch>' >"$2" """
@@ -20,10 +23,11 @@ def check(triple: str) -> None:
     folder = DIR / "check"
     script(folder / "bin/no-cc", COMPILER)
     script(folder / "bin/no-ar", ARCHIVER)
-    env, key = rust(triple), triple.replace("-", "_")
-    env |= {
+    add_standard_library(triple)
+    key = triple.replace("-", "_")
+    env = os.environ | {
         # Bare names keep the results valid when the clone moves.
-        "PATH": f"{folder}/bin:{env['PATH']}",
+        "PATH": f"{folder}/bin:{os.environ['PATH']}",
         f"CC_{key}": "no-cc",
         f"AR_{key}": "no-ar",
         "SDKROOT": "/usr",
@@ -33,8 +37,8 @@ def check(triple: str) -> None:
     }
     # These cover the libraries of a release. Native builds start with `xtask`.
     packages = [f"--package={name}" for name in ("peerglass", "peerglass-py", "xtask")]
-    flags = [*CARGO_FLAGS, "--quiet", "--keep-going", "--all-features", "--target-dir", folder]
-    run(env["CARGO"], "check", *packages, *flags, "--target", triple, env=env)
+    flags = ["--quiet", "--locked", "--keep-going", "--all-features", "--target-dir", folder]
+    run("cargo", "check", *packages, *flags, "--target", triple, env=env)
 
 
 if __name__ == "__main__":

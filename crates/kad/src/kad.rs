@@ -54,7 +54,7 @@ pub struct Kad {
     /// The running operations. Their numbers are stored inline, so that finding one does not read
     /// the others. They are boxed because every response removes and reinserts one, which would
     /// otherwise move three kilobytes.
-    pub(crate) running: SmallVec<[(u32, Box<Running>); 1]>,
+    pub(crate) running: SmallVec<(u32, Box<Running>), 1>,
     /// The state of rejoining, while this peer has lost all contact with the network.
     pub(crate) isolation: Option<Box<Isolation>>,
     pub(crate) alarms: Alarms,
@@ -78,7 +78,7 @@ pub struct Kad {
 /// A new timer is set only if no pending one fires by then, so there are rarely more than three.
 /// Timers cannot be cancelled, so a new one does not supersede the others: each is handled when it
 /// fires.
-pub(crate) type Alarms = SmallVec<[Time; 4]>;
+pub(crate) type Alarms = SmallVec<Time, 4>;
 
 impl Kad {
     /// Creates a peer with an empty routing table. Call [`Protocol::start`] before anything else.

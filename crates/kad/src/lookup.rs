@@ -150,7 +150,7 @@ pub struct Lookup {
     /// `true` once a peer has returned the value or provider sought.
     has_found: bool,
     /// The queries that occupy one of the alpha slots.
-    in_flight: SmallVec<[InFlight; 4]>,
+    in_flight: SmallVec<InFlight, 4>,
     /// The number of candidates queried so far.
     queried: usize,
     /// The lower bound of the reserve. New candidates at or beyond this distance go there.

@@ -27,7 +27,7 @@ use crate::lookup::{Candidate, Lookup, Next, Shape};
 #[repr(C)]
 pub struct Paths {
     shape: Shape,
-    paths: SmallVec<[Lookup; 1]>,
+    paths: SmallVec<Lookup, 1>,
     /// The peers queried so far, and the path that owns each query. Unused with one path.
     queried: Vec<Query>,
 }

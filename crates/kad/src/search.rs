@@ -436,8 +436,8 @@ fn boundary_step(running: &Running, cx: &mut Cx<'_, Kad>, build: impl FnOnce(Ste
 /// Adds the closest candidates to `step`, with one letter for the state of each. For example,
 /// `[p17 p4]` and `aw` mean that p17 has answered and p4 is pending.
 fn with_shortlist(step: Step, running: &Running) -> Step {
-    let mut peers = SmallVec::<[Peer; SHOWN]>::new();
-    let mut states = SmallVec::<[u8; SHOWN]>::new();
+    let mut peers = SmallVec::<Peer, SHOWN>::new();
+    let mut states = SmallVec::<u8, SHOWN>::new();
     for path in running.search.paths() {
         peers.extend(path.nearest(SHOWN));
         states.extend(path.states(SHOWN).map(State::letter));

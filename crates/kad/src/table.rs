@@ -77,7 +77,7 @@ pub struct Table {
     contacts: Contacts,
     /// The end index of each bucket's contacts. A bucket starts where the previous one ends. Stored
     /// inline because every request reads it.
-    ends: SmallVec<[u16; 24]>,
+    ends: SmallVec<u16, 24>,
     replacements: Vec<Replacement>,
 }
 
@@ -519,7 +519,7 @@ impl Table {
         let own = self.own;
         let is_closer =
             |contact: &Contact| own.common_prefix(peer_keys.key(contact.peer)) as usize > last;
-        let (closer, farther): (SmallVec<[Contact; SKETCHED]>, SmallVec<[Contact; SKETCHED]>) =
+        let (closer, farther): (SmallVec<Contact, SKETCHED>, SmallVec<Contact, SKETCHED>) =
             self.bucket(last).partition(is_closer);
         (start..)
             .zip(farther.iter().chain(&closer))

@@ -416,7 +416,7 @@ impl Link {
 
 impl<'c> LinkStats<'c> {
     pub(crate) fn of(links: &Links, now: Time, config: &'c Config) -> Self {
-        let mut latencies: SmallVec<[Duration; 32]> = links
+        let mut latencies: SmallVec<Duration, 32> = links
             .values()
             .filter_map(|link| Some(link.latency? + 4 * link.deviation))
             .collect();

@@ -68,10 +68,10 @@ pub(crate) struct Server {
 #[derive(Clone, Debug, Default)]
 struct Wanted {
     /// The clients that want the block.
-    by: SmallVec<[Peer; 2]>,
+    by: SmallVec<Peer, 2>,
     /// The clients in `by` that have not yet been answered with the latest lookup result. In a
     /// swarm, hundreds may wait for one block.
-    unanswered: SmallVec<[Peer; 2]>,
+    unanswered: SmallVec<Peer, 2>,
     /// Whether the latest lookup found the block.
     is_stored: bool,
     in_backlog: bool,

@@ -19,7 +19,7 @@ use peerglass_core::Peer;
 use peerglass_store::Cid;
 use smallvec::SmallVec;
 
-pub(crate) type Peers = SmallVec<[Peer; 4]>;
+pub(crate) type Peers = SmallVec<Peer, 4>;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Phase {
@@ -39,7 +39,7 @@ pub(crate) struct Want {
     /// Whether this is a leaf of a rarest-first fetch. Members offer such blocks.
     pub(crate) is_swarm_leaf: bool,
     /// The fetches that want it.
-    pub(crate) fetches: SmallVec<[u32; 1]>,
+    pub(crate) fetches: SmallVec<u32, 1>,
     pub(crate) phase: Phase,
     /// The source at which a want-block is outstanding.
     pub(crate) asked: Option<Peer>,

@@ -1,7 +1,7 @@
 //! The sorted candidate list of a lookup.
 
 use peerglass_core::Peer;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::{Candidate, State};
 
@@ -14,8 +14,8 @@ pub(super) struct SortedCandidates {
     /// An upper bound: every candidate at or after this index has been queried.
     unqueried: usize,
     /// Padded with [`MAX_DISTANCE`] to a multiple of [`INLINE`].
-    distances: SmallVec<[u64; INLINE]>,
-    entries: SmallVec<[Entry; INLINE]>,
+    distances: SmallVec<u64, INLINE>,
+    entries: SmallVec<Entry, INLINE>,
 }
 
 /// The number of candidates that are stored inline and searched without branches. It is enough for
@@ -36,7 +36,7 @@ pub(super) struct Entry {
 impl SortedCandidates {
     pub(super) fn new() -> Self {
         Self {
-            distances: smallvec![MAX_DISTANCE; INLINE],
+            distances: SmallVec::from([MAX_DISTANCE; INLINE]),
             entries: SmallVec::new(),
             unqueried: 0,
         }

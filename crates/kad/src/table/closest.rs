@@ -130,8 +130,8 @@ fn sorted_by_full_key(
     peers: impl Iterator<Item = Peer>,
     target: Key,
     peer_keys: PeerKeys<'_>,
-) -> SmallVec<[Peer; 4]> {
-    let mut peers: SmallVec<[Peer; 4]> = peers.collect();
+) -> SmallVec<Peer, 4> {
+    let mut peers: SmallVec<Peer, 4> = peers.collect();
     if peers.len() > 1 {
         peers.sort_unstable_by_key(|peer| (peer_keys.key(*peer) ^ target, *peer));
     }

@@ -101,7 +101,7 @@ impl Client {
         fair_share.min(session.summary.blocks).min(limit).max(1)
     }
 
-    fn allocations(&self, config: &Config) -> SmallVec<[Allocation; 2]> {
+    fn allocations(&self, config: &Config) -> SmallVec<Allocation, 2> {
         let requests = || self.links.values().flat_map(Link::requests);
         let allocation = |it: &Session| Allocation {
             fetch: it.number,
@@ -135,8 +135,8 @@ impl Client {
         want: &Want,
         backlog: Option<usize>,
         stats: &LinkStats<'_>,
-    ) -> SmallVec<[Candidate; 8]> {
-        let mut candidates: SmallVec<[Candidate; 8]> = SmallVec::new();
+    ) -> SmallVec<Candidate, 8> {
+        let mut candidates: SmallVec<Candidate, 8> = SmallVec::new();
         for session in self.sessions_of(want) {
             for source in session.active().filter(|source| {
                 source.can_request(want.is_swarm_leaf) || want.haves.contains(&source.peer)
@@ -268,7 +268,7 @@ impl Client {
                 .map(|request| &request.cid);
             let asked = asked.take_while(|_| session.rarest_first);
             let waiting = self.wants.waiting_for(session.number, MAX_PROBED);
-            let wants: SmallVec<[_; MAX_PROBED]> = (waiting.chain(asked))
+            let wants: SmallVec<_, MAX_PROBED> = (waiting.chain(asked))
                 .filter_map(|cid| Some((*cid, self.wants.get(cid)?)))
                 .filter(|(_, it)| it.fetches.contains(&session.number))
                 .take(MAX_PROBED)
