@@ -494,7 +494,11 @@ mod tests {
     #[test]
     fn a_child_sees_its_own_config_and_its_timer_is_wrapped() {
         let effects = run(&mut Parent::default(), |p, cx| p.start(cx));
-        std::assert_matches!(effects[..], [Effect::Wake { delay, timer: ParentMessage::Child(Number(5)) }] if delay == Duration::from_secs(1));
+        std::assert_matches!(
+            effects[..],
+            [Effect::Wake { delay, timer: ParentMessage::Child(Number(5)) }]
+                if delay == Duration::from_secs(1)
+        );
     }
 
     #[test]

@@ -79,7 +79,10 @@ fn a_client_rejects_everything_and_probes_nobody() {
         "and is silent where no answer is due"
     );
     let told = fixture.act(|kad, cx| kad.set_mode(Mode::Server, cx));
-    std::assert_matches!(&told[..], [Effect::Event(event)] if matches!(**event, Event::Mode { mode: Mode::Server }));
+    std::assert_matches!(
+        &told[..],
+        [Effect::Event(event)] if matches!(**event, Event::Mode { mode: Mode::Server })
+    );
     std::assert_matches!(
         response(&fixture.ask(Peer(30), find(Target::Peer(ME)))),
         Some(Response::Nodes { .. })
@@ -384,7 +387,10 @@ fn commands_do_what_the_methods_do() {
     let [Effect::Event(event)] = &refused[..] else {
         panic!("{refused:?}")
     };
-    std::assert_matches!(**event, Event::Put { replicas: 0, report, .. } if report.outcome == Outcome::Refused);
+    std::assert_matches!(
+        **event,
+        Event::Put { replicas: 0, report, .. } if report.outcome == Outcome::Refused
+    );
     let begun = |fixture: &mut Fixture, command: Command| {
         requests(&fixture.act(|kad, cx| kad.on_command(command, cx)))
             .first()

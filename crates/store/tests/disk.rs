@@ -149,7 +149,10 @@ fn a_changed_source_is_not_served_and_the_error_names_the_file() {
         .unwrap()
         .set_modified(std::time::UNIX_EPOCH)
         .unwrap();
-    std::assert_matches!(store.read(&leaf(1)), Err(ReadError::SourceChanged { path, .. }) if path == file);
+    std::assert_matches!(
+        store.read(&leaf(1)),
+        Err(ReadError::SourceChanged { path, .. }) if path == file
+    );
     std::assert_matches!(store.find(&leaf(1)), Err(ReadError::SourceChanged { .. }));
     assert_eq!(store.local(&leaf(1)), None);
     assert!(
@@ -161,7 +164,10 @@ fn a_changed_source_is_not_served_and_the_error_names_the_file() {
     fs::write(&file, &bytes[..1500]).unwrap();
     std::assert_matches!(store.read(&leaf(2)), Err(ReadError::SourceChanged { .. }));
     fs::remove_file(&file).unwrap();
-    std::assert_matches!(store.read(&leaf(0)), Err(ReadError::SourceGone { path, .. }) if path == file);
+    std::assert_matches!(
+        store.read(&leaf(0)),
+        Err(ReadError::SourceGone { path, .. }) if path == file
+    );
     assert_eq!(store.local(&leaf(0)), None);
     fs::write(&file, &bytes).unwrap();
     assert!(store.read(&leaf(1)).is_ok(), "put back, it is served again");

@@ -253,7 +253,10 @@ fn the_same_content_twice_needs_nothing_and_other_content_is_left_alone() {
 
     let other = world.import(b"other");
     let download = world.begin(other).unwrap();
-    std::assert_matches!(download.fill(&world.source), Err(DownloadError::OutputExists(path)) if path == world.out());
+    std::assert_matches!(
+        download.fill(&world.source),
+        Err(DownloadError::OutputExists(path)) if path == world.out()
+    );
     drop(download);
     assert_eq!(fs::read(world.out()).unwrap(), bytes);
     assert_eq!(world.store.roots().unwrap().len(), 1);
@@ -303,7 +306,10 @@ fn a_foreign_part_file_is_not_touched() {
     let world = World::new();
     fs::write(world.part(), "mine").unwrap();
     let root = world.import(b"content");
-    std::assert_matches!(world.begin(root), Err(DownloadError::PartExists(path)) if path == world.part());
+    std::assert_matches!(
+        world.begin(root),
+        Err(DownloadError::PartExists(path)) if path == world.part()
+    );
     assert_eq!(fs::read(world.part()).unwrap(), b"mine");
 }
 
@@ -368,7 +374,10 @@ fn a_file_larger_than_the_disk_is_refused_at_its_root() {
     let world = World::new();
     let root = file_of(1 << 60);
     let download = world.begin(*root.cid()).unwrap();
-    std::assert_matches!(download.accept(&root), Err(DownloadError::NoSpace { needed, .. }) if needed == 1 << 60);
+    std::assert_matches!(
+        download.accept(&root),
+        Err(DownloadError::NoSpace { needed, .. }) if needed == 1 << 60
+    );
 }
 
 #[test]

@@ -167,6 +167,10 @@ fn the_shorthand_is_a_fault_like_others() {
     let scenario = Scenario::parse(FAULTY, "x.toml".as_ref()).unwrap();
     let (table, first) = scenario.faults().next().unwrap();
     assert_eq!((table.name, table.nth), ("crash", 0));
-    std::assert_matches!(first.what, Fault::Peers { who: Scope::Fraction(Share(share), _), what: PeerFaultSpec::Crash { .. } } if share == 0.2);
+    std::assert_matches!(
+        first.what,
+        Fault::Peers { who: Scope::Fraction(Share(share), _), what: PeerFaultSpec::Crash { .. } }
+            if share == 0.2
+    );
     assert_eq!(scenario.faults().count(), 5);
 }

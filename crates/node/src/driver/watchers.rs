@@ -186,7 +186,10 @@ mod tests {
                 until: 9_999
             })
         );
-        std::assert_matches!(records.try_recv(), Ok(Watched::Record(record)) if record.seq == 10_000);
+        std::assert_matches!(
+            records.try_recv(),
+            Ok(Watched::Record(record)) if record.seq == 10_000
+        );
         assert_eq!(recorders.lost(), 5);
         drop(records);
         recorders.record(&up(10_001));

@@ -60,7 +60,10 @@ fn requests_and_their_answers_are_found_by_cause() {
     ];
     let (walk, part) = walk(&rows);
     assert_eq!(part, [1, 2, 4, 6, 7, 8]);
-    std::assert_matches!(walk.moments()[1], Moment::Request { fate: Fate::Answered(after), .. } if after == Duration::from_millis(50));
+    std::assert_matches!(
+        walk.moments()[1],
+        Moment::Request { fate: Fate::Answered(after), .. } if after == Duration::from_millis(50)
+    );
     assert_eq!(
         walk.cost(),
         Cost {

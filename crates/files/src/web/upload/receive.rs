@@ -148,8 +148,8 @@ fn chunks(body: Incoming, rate: Arc<Limit>) -> impl Stream<Item = io::Result<Byt
 
 /// Returns the sender's name for a file, and `None` for another field or an empty file input.
 ///
-/// The library takes a backslash for an escape. Browsers and curl encode only quotes and line ends,
-/// so their form of the header is read as it is.
+/// The library decodes `%XX`, and takes a backslash for an escape. Browsers and curl encode only
+/// quotes and line ends, so their form of the header is read as it is.
 fn file_name(field: &Field<'_, Chunks>) -> Option<String> {
     let header = field.headers().get(header::CONTENT_DISPOSITION)?;
     let header = String::from_utf8_lossy(header.as_bytes());

@@ -178,7 +178,10 @@ async fn a_closed_stream_still_reads_and_a_removed_listener_ends_its_connections
     assert!(there.quic.remove_listener(listener));
     assert!(!there.quic.remove_listener(listener));
     let event = there.next().await;
-    std::assert_matches!(event, Event::ListenerClosed { listener_id, .. } if listener_id == listener);
+    std::assert_matches!(
+        event,
+        Event::ListenerClosed { listener_id, .. } if listener_id == listener
+    );
     let next = poll_fn(|cx| outbound.poll_inbound_unpin(cx)).await;
     assert!(next.is_err());
 }
