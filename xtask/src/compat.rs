@@ -65,10 +65,6 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     });
     problems.extend(breaks?);
     problems.extend(closed.map_err(|_| "the search for closed types has panicked")??);
-    println!(
-        "== programs written against {}",
-        programs::RELEASES.join(", ")
-    );
     problems.extend(programs::check().err());
 
     if problems.is_empty() {
