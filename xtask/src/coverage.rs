@@ -4,17 +4,28 @@
 //! from rustup (`llvm-tools`) or from the system.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde::Deserialize;
 
 use crate::check::layers;
-use crate::subcommands;
+use crate::test::members::MOBILE;
 use crate::tools::{self, Failure};
+use crate::{subcommands, test};
 
 /// The minimum line coverage of each crate, in percent.
 const LEAST: f64 = 95.0;
+
+/// The mobile tests load a shared library that only `cargo xtask test` builds.
+const TESTS: [&str; 5] = [
+    "--workspace",
+    "--exclude",
+    MOBILE,
+    "--no-report",
+    "--no-fail-fast",
+];
 
 /// The JSON report of cargo-llvm-cov.
 #[derive(Deserialize)]
@@ -51,7 +62,7 @@ impl Lines {
     }
 }
 
-/// Runs all Rust tests, and prints the coverage of each crate up to the lab. The tests of higher
+/// Runs the Rust tests, and prints the coverage of each crate up to the lab. The tests of higher
 /// layers count too: code that needs sockets or a running node is tested there.
 pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     if let Some(unknown) = arguments.first() {
@@ -61,6 +72,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     }
     let tool = subcommands::LLVM_COV.command()?.get_program().to_owned();
     let readers = readers()?;
+    prepare()?;
     let command = |arguments: &[&str]| {
         let mut command = Command::new(&tool);
         command.arg("llvm-cov").args(arguments);
@@ -69,8 +81,8 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     };
     // Programs and counts of an earlier run would be added to those of this one.
     tools::quiet(&mut command(&["clean", "--workspace"]))?;
-    let mut tests = command(&["--workspace", "--no-report", "--no-fail-fast"]);
-    // This build has its own target folder, without the beds. A skip can only lower the coverage.
+    let mut tests = command(&TESTS);
+    // The beds are not installed for this task. A skip can only lower the coverage.
     tests.env_remove("CI").env("PROPTEST_RNG_SEED", "1");
     if !tools::stream(&mut tests, |_| ())? {
         return Err("tests failed: see above".to_owned());
@@ -95,6 +107,15 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
             tool.display()
         )),
     }
+}
+
+/// Provides what the tests otherwise get from `cargo xtask test`.
+fn prepare() -> Result<(), Failure> {
+    test::programs::set_up();
+    test::readers::set_up();
+    // `test_support::outside` writes here, but Cargo creates it in cargo-llvm-cov's target folder.
+    let tmp = tools::target_dir().join("tmp");
+    fs::create_dir_all(&tmp).map_err(|why| format!("cannot create {}: {why}", tmp.display()))
 }
 
 /// Returns the crates to measure: those up to the lab that exist.
@@ -162,6 +183,15 @@ fn readers() -> Result<Vec<(&'static str, String)>, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_mobile_tests_are_left_out_and_no_measured_crate_is() {
+        let excluded = TESTS
+            .array_windows()
+            .filter(|[flag, _]| *flag == "--exclude");
+        assert_eq!(Vec::from_iter(excluded.map(|[_, name]| *name)), [MOBILE]);
+        assert!(crates().all(|it| it != "mobile"));
+    }
 
     #[test]
     fn files_are_summed_up_by_their_crate_and_tests_do_not_count() {

@@ -9,7 +9,7 @@ mod changes;
 mod debian;
 mod determinism;
 pub(crate) mod explore;
-mod members;
+pub(crate) mod members;
 pub(crate) mod programs;
 mod python;
 pub(crate) mod readers;

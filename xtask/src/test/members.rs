@@ -10,7 +10,7 @@ use crate::tools::{self, Failure};
 /// The crate whose tests are those of the Python package.
 pub(super) const EXTENSION: &str = "peerglass-py";
 /// Its few tests need UniFFI's generator, which is slow to build, so they run with the beds.
-pub(super) const MOBILE: &str = "peerglass-mobile";
+pub(crate) const MOBILE: &str = "peerglass-mobile";
 
 /// A package of the workspace.
 pub(super) struct Member {
