@@ -126,8 +126,20 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Marks the slow notebooks, which cannot carry a mark themselves."""
+    """Marks the slow notebooks and papers, and the tests that xtask wants in any tier."""
     slow = {NOTEBOOKS / name for name in SLOW_NOTEBOOKS}
+    # pytest collects an ignored file if it is an argument.
+    slow |= {Path(__file__).with_name(name) for name in collect_ignore}
+    wanted = set(os.environ.get("PEERGLASS_WANTED", "").splitlines())
     for item in items:
         if item.path in slow:
             item.add_marker("long")
+        if wanted & names_of(item):
+            item.add_marker("wanted")
+
+
+def names_of(item: pytest.Item) -> set[str]:
+    """Returns a test's id, function, file, case in brackets, and fixtures."""
+    function, bracket, case = item.nodeid.partition("[")
+    file = function.partition("::")[0]
+    return {item.nodeid, function, file, bracket + case, *getattr(item, "fixturenames", ())}

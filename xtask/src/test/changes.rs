@@ -79,9 +79,10 @@ fn add(selection: &mut Selection, file: &str, members: &[Member]) -> Result<(), 
         if file.starts_with("notebooks/course/") {
             selection.python.add("notebooks/solutions");
         } else if is_python_test(file) {
-            selection.python.add(file);
+            selection.add_whole(file);
         }
     } else if is_python_test(file) {
+        selection.add_whole(file);
         return add_with_importers(selection, file);
     } else if file == regressions::FILE {
         return regressions::select(selection);

@@ -28,12 +28,14 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
 }
 
 fn pytest(selection: &Selection) -> Command {
+    let wanted = Vec::from_iter(selection.wanted.iter().map(String::as_str));
     let mut command = tools::at_root(&tools::python(), &["xtask/test_python.py", "--extension"]);
     command
         .arg(tools::debug_dir().join(format!("{DLL_PREFIX}_native{DLL_SUFFIX}")))
         .args(["--quiet", "--color=no", "-rfE"])
         .args(["--nbmake", "--nbmake-timeout=120"])
-        .args(["-m", marks(selection)])
+        .args(["-m", &marks(selection)])
+        .env("PEERGLASS_WANTED", wanted.join("\n"))
         .envs(selection.environment());
     if let Some(keyword) = &selection.keyword {
         command.args(["-k", keyword]);
@@ -70,13 +72,38 @@ fn pytest(selection: &Selection) -> Command {
     command
 }
 
-fn marks(selection: &Selection) -> &'static str {
+/// Returns the expression for `-m`. `conftest.py` gives the mark `wanted` to `PEERGLASS_WANTED`.
+fn marks(selection: &Selection) -> String {
     let has_long =
         selection.tier == Tier::Long || selection.measures_coverage || !selection.is_unfiltered();
-    match selection.python {
-        Scope::All if selection.tier == Tier::Beds => "bed",
-        Scope::All if has_long => "not bed",
-        Scope::All => "not bed and not long",
-        Scope::Only(_) => "",
+    let tier = match &selection.python {
+        // pytest does not load that `conftest.py` for notebooks alone.
+        Scope::Only(files) if files.is_subset(&selection.wanted) => return String::new(),
+        _ if selection.tier == Tier::Beds => "bed",
+        _ if has_long => "not bed",
+        _ => "not bed and not long",
+    };
+    format!("({tier}) or wanted")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::selection::tests::{TEST, selection};
+    use super::*;
+
+    #[test]
+    fn a_named_file_runs_whole_and_an_inferred_one_keeps_the_tier() {
+        for (tier, expected) in [
+            ("", "(not bed and not long) or wanted"),
+            ("--long", "(not bed) or wanted"),
+            ("--beds", "(bed) or wanted"),
+        ] {
+            let mut selection = selection(&format!("{TEST} {tier}")).unwrap();
+            assert_eq!(marks(&selection), "");
+            selection.python.add("python/tests/test_run.py");
+            assert_eq!(marks(&selection), expected);
+            let wanted = ("PEERGLASS_WANTED".as_ref(), Some(TEST.as_ref()));
+            assert!(pytest(&selection).get_envs().any(|it| it == wanted));
+        }
     }
 }

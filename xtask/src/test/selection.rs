@@ -29,6 +29,9 @@ pub(super) struct Selection {
     /// Single test functions, by package.
     pub(super) functions: BTreeMap<String, BTreeSet<String>>,
     pub(super) python: Scope,
+    /// The selected Python tests that run even if their marks put them in another tier. Each entry
+    /// is a file, a test, a case such as `[chat.md]`, or a fixture.
+    pub(super) wanted: BTreeSet<String>,
     /// A text that the name of each test must contain.
     pub(super) keyword: Option<String>,
     /// What generated tests add to their fixed seeds.
@@ -113,7 +116,7 @@ impl Selection {
         match members.iter().find(is_named) {
             Some(member) => self.add_package(&member.name),
             None if name == "python" => self.add_package(EXTENSION),
-            None if is_python_test(name) => self.python.add(name),
+            None if is_python_test(name) => self.add_whole(name),
             None => {
                 return Err(format!(
                     "`{name}` selects no tests: give a crate such as `kad`, `python`, a file such \
@@ -129,6 +132,12 @@ impl Selection {
             EXTENSION => self.python = Scope::All,
             _ => self.crates.add(name),
         }
+    }
+
+    /// Adds a Python test file or notebook with its tests of every tier.
+    pub(super) fn add_whole(&mut self, file: &str) {
+        self.python.add(file);
+        self.wanted.insert(file.to_owned());
     }
 
     pub(super) fn add_functions(&mut self, package: &str, names: Vec<String>) {
