@@ -32,7 +32,7 @@ The project's own tasks. Run them from anywhere inside the repository.
       The tests that need only Rust, Python and Node. Ends with `N passed, N failed`.
       --beds     Instead, the tests with BlueZ, Tor, nginx, Kotlin, Kubo, Helia and the browser.
       --long     Adds the slowest tests and those with the last release, and uses full sizes.
-      --changed  Only the tests that uncommitted changes can affect.
+      --changed  Only the tests that uncommitted changes can affect, also in dependent crates.
       NAME       Only a crate (`kad`), `python`, or a Python test file or notebook.
       -k TEXT    Only the tests whose name contains TEXT.
       --seed N   Repeats the seeds of a round of `explore`.

@@ -1,64 +1,33 @@
 //! `--changed`: the tests that uncommitted changes can affect.
 //!
-//! A file that no rule knows selects everything.
+//! | a change to | selects |
+//! |---|---|
+//! | a crate | its tests, and those of its dependants unless only tests or examples changed |
+//! | a module in `python/tests` | the test files that import or run it, directly or not |
+//! | a page | the test files that name it |
+//! | a path in [`RULES`] | what the rule says |
+//! | any other file | everything |
+//!
+//! The selection stays in its tier, with three exceptions: a changed Python test file or notebook
+//! runs whole, a page runs its own case, and the viewer runs its browser tests.
 
+mod rules;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::members::{MOBILE, Member, owner, rust_sources};
-use super::selection::{Selection, is_python_test};
+use super::members::{EXTENSION, HACK, MOBILE, Member, dependants, owner, rust_sources};
+use super::selection::{Selection, Tier, is_python_test};
 use super::{regressions, sources};
 use crate::check::words;
 use crate::tools::{self, Failure};
+use rules::{RULES, Tests};
 
-/// The start of a path, what it selects by name, and texts by which Python tests refer to it.
-type Rule = (
-    &'static str,
-    &'static [&'static str],
-    &'static [&'static str],
-);
-
-/// The first rule that matches applies.
-const RULES: &[Rule] = &[
-    (".ci/", &[], &[]),
-    (".github/", &["xtask"], &[]),
-    (
-        "beds/",
-        &["cli", "maelstrom", "mesh", "mobile", "net", "node"],
-        &["beds/"],
-    ),
-    ("clippy.toml", &[], &[]),
-    (
-        "crates/maelstrom/launchers/",
-        &["cli", "maelstrom"],
-        &["maelstrom"],
-    ),
-    ("deny.toml", &[], &[]),
-    ("docs/api/", &[], &["docs/api"]),
-    ("docs/pictures/", &[], &["docs/pictures"]),
-    ("docs/tutorials/", &[], &["import tutorial"]),
-    ("fuzz/corpus/", &["fuzz", "net"], &["fuzz/corpus"]),
-    ("labs/", &["catalog", "cli", "lab", "runner", "python"], &[]),
-    ("mkdocs.yml", &[], &["mkdocs"]),
-    ("notebooks/", &[], &["notebooks"]),
-    ("playground/", &[], &["playground"]),
-    ("pyproject.toml", &["python"], &[]),
-    ("python/examples/", &[], &["examples"]),
-    ("python/", &["python"], &[]),
-    (
-        "viewer/",
-        &["trace"],
-        &["player_page", "Browser", "widget", "Peerglass.mount"],
-    ),
-    ("xtask/bench/", &[], &["xtask/bench"]),
-    ("xtask/manual/", &[], &["xtask/manual"]),
-    ("xtask/release/", &[], &["xtask/release"]),
-    (
-        "xtask/requirements.txt",
-        &["cli", "net", "trace", "python"],
-        &[],
-    ),
-    ("xtask/test_python.py", &["python"], &[]),
-];
+const CONFTEST: &str = "python/tests/conftest.py";
+/// The test in `cli` that compares the program's list of notebooks with the folder.
+const NOTEBOOKS_TEST: &str = "every_lab_and_notebook_is_copied";
 
 /// Adds the tests of every file that differs from the last commit, new files included.
 pub(super) fn select(selection: &mut Selection, members: &[Member]) -> Result<(), Failure> {
@@ -69,151 +38,196 @@ pub(super) fn select(selection: &mut Selection, members: &[Member]) -> Result<()
             "no file differs from the last commit: give names instead of --changed".to_owned(),
         );
     }
-    let mut files = status.split('\0').filter_map(|entry| entry.get(3..));
-    files.try_for_each(|file| add(selection, file, members))
+    let mut changes = Changes::new(selection, members)?;
+    let mut entries = status.split('\0').filter_map(|it| it.split_at_checked(3));
+    entries.try_for_each(|(status, file)| changes.add(status, file))
 }
 
-fn add(selection: &mut Selection, file: &str, members: &[Member]) -> Result<(), Failure> {
-    if file.starts_with("notebooks/") && file.ends_with(".ipynb") {
-        // The course's notebooks run with the solutions of their exercises.
-        if file.starts_with("notebooks/course/") {
-            selection.python.add("notebooks/solutions");
-        } else if is_python_test(file) {
-            selection.add_whole(file);
+/// A selection that grows by the tests of each changed file.
+struct Changes<'a> {
+    selection: &'a mut Selection,
+    members: &'a [Member],
+    /// The path and the text of each Python file in `python/tests`.
+    modules: Vec<(String, String)>,
+}
+
+impl<'a> Changes<'a> {
+    fn new(selection: &'a mut Selection, members: &'a [Member]) -> Result<Self, Failure> {
+        let mut modules = Vec::new();
+        for file in words::files()? {
+            if let Some(name) = file.to_str().filter(|it| module_name(it).is_some()) {
+                modules.extend(words::read(&file)?.map(|text| (name.to_owned(), text)));
+            }
         }
-    } else if is_python_test(file) {
-        selection.add_whole(file);
-        return add_with_importers(selection, file);
-    } else if file == regressions::FILE {
-        return regressions::select(selection);
-    } else if file.starts_with("notebooks/solutions/") {
-        selection.python.add("notebooks/solutions");
+        Ok(Self {
+            selection,
+            members,
+            modules,
+        })
     }
-    if let Some((_, names, texts)) = RULES.iter().find(|(start, ..)| file.starts_with(start)) {
-        (names.iter()).try_for_each(|name| selection.add_name(name, members))?;
-        add_python_readers(selection, texts)?;
-    } else if let Some(member) = owner(members, Path::new(file)) {
-        add_crate(selection, member, Path::new(file), members);
-    } else if file.ends_with(".md") {
-        add_page(selection, file, members)?;
-    } else {
-        selection.add_all();
-    }
-    Ok(())
-}
 
-/// Dependants of dependants are left to the full run, because they always include the program.
-fn add_crate(selection: &mut Selection, member: &Member, file: &Path, members: &[Member]) {
-    selection.add_package(&member.name);
-    let is_private = |folder| file.starts_with(member.folder.join(folder));
-    if !["tests", "examples"].into_iter().any(is_private) && !file.ends_with("tests.rs") {
-        let uses_it = |it: &&Member| it.dependencies.contains(&member.name) && it.name != MOBILE;
-        for dependant in members.iter().filter(uses_it) {
-            selection.add_package(&dependant.name);
+    /// Adds the tests of `file`, which has this `status` in `git status`.
+    fn add(&mut self, status: &str, file: &str) -> Result<(), Failure> {
+        let is_page = file.ends_with(".md");
+        if is_page {
+            self.add_page(file)?;
+        } else if is_python_test(file) && !file.starts_with("notebooks/course/") {
+            self.selection.add_whole(file);
         }
-    }
-}
-
-/// Adds the tests of each file that names `page` in a string. Python may leave out `docs/`.
-fn add_page(selection: &mut Selection, page: &str, members: &[Member]) -> Result<(), Failure> {
-    let in_rust = [format!("page(\"{page}\")"), format!("../{page}\"")];
-    for (package, source) in rust_sources(members)? {
-        if package != MOBILE && in_rust.iter().any(|it| source.contains(it)) {
-            selection.add_functions(package, sources::tests(&source));
+        if file.starts_with("notebooks/") && file.ends_with(".ipynb") {
+            self.add_notebook(status, file);
         }
-    }
-    match page.strip_prefix("docs/") {
-        Some(short) => {
-            add_python_readers(selection, &[&format!("{page}\""), &format!("\"{short}\"")])
+        if file == regressions::FILE {
+            regressions::select(self.selection)?;
+        } else if module_name(file).is_some() {
+            self.add_users(file);
+        } else if let Some((_, tests)) = RULES.iter().find(|(start, _)| file.starts_with(start)) {
+            tests.iter().try_for_each(|it| self.add_tests(it))?;
+        } else if let Some(member) = owner(self.members, Path::new(file)) {
+            self.add_crate(member, Path::new(file));
+        } else if !is_page {
+            self.selection.add_all();
         }
-        None => add_python_readers(selection, &[&format!("ROOT / \"{page}\"")]),
+        Ok(())
     }
-}
 
-fn add_with_importers(selection: &mut Selection, file: &str) -> Result<(), Failure> {
-    selection.python.add(file);
-    let module = Path::new(file).file_stem().unwrap_or_default().display();
-    let mut importers = python_readers(&[&format!("\nfrom {module} import")])?;
-    importers.retain(|it| !selection.python.contains(it));
-    (importers.iter()).try_for_each(|it| add_with_importers(selection, it))
-}
-
-fn add_python_readers(selection: &mut Selection, texts: &[&str]) -> Result<(), Failure> {
-    for file in python_readers(texts)? {
-        selection.python.add(&file);
-    }
-    Ok(())
-}
-
-/// Returns the Python test files that contain one of `texts`.
-fn python_readers(texts: &[&str]) -> Result<Vec<String>, Failure> {
-    let mut readers = Vec::new();
-    for file in words::files()? {
-        if let Some(name) = file
-            .to_str()
-            .filter(|it| it.ends_with(".py") && is_python_test(it))
-            && let Some(source) = words::read(&file)?
-            && texts.iter().any(|it| source.contains(it))
-        {
-            readers.push(name.to_owned());
+    fn add_tests(&mut self, tests: &Tests) -> Result<(), Failure> {
+        match *tests {
+            Tests::Crate(name) => self.add_package(name),
+            Tests::Rust(file) => {
+                let file = Path::new(file);
+                if let Some(member) = owner(self.members, file) {
+                    self.add_source(&member.name, &words::read(file)?.unwrap_or_default());
+                }
+            }
+            Tests::Python(path) => self.selection.python.add(path),
+            Tests::Reading(text) => self.add_readers(text),
+            Tests::Using(fixture) => self.want(fixture),
         }
-    }
-    Ok(readers)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::members::{EXTENSION, members};
-    use super::super::selection::Scope;
-    use super::super::selection::tests::only;
-    use super::*;
-
-    fn changed(file: &str, members: &[Member]) -> Selection {
-        let mut selection = Selection::default();
-        add(&mut selection, file, members).unwrap();
-        selection
+        Ok(())
     }
 
-    #[test]
-    fn a_change_selects_its_crate_and_direct_dependants_or_else_everything() {
-        const TEST: &str = "python/tests/test_csv.py";
-        let members = [("a", ""), ("ab", "a"), (EXTENSION, "ab")].map(|(name, on)| Member {
-            name: name.to_owned(),
-            folder: name.into(),
-            dependencies: vec![on.to_owned()],
-        });
-        for (file, crates, python) in [
-            ("a/src/lib.rs", only(&["a", "ab"]), only(&[])),
-            ("a/tests/main.rs", only(&["a"]), only(&[])),
-            ("ab/Cargo.toml", only(&["ab"]), Scope::All),
-            (TEST, only(&[]), only(&[TEST])),
-            ("python/tests/conftest.py", only(&[]), Scope::All),
-            ("Cargo.lock", Scope::All, Scope::All),
-        ] {
-            let selection = changed(file, &members);
-            assert_eq!((selection.crates, selection.python), (crates, python));
+    fn add_crate(&mut self, member: &Member, file: &Path) {
+        let is_private = file.starts_with(member.folder.join("examples"))
+            || file.iter().any(|it| it == "tests" || it == "tests.rs");
+        let name = file.file_name().unwrap_or_default().to_string_lossy();
+        if name.starts_with("LICENSE-") {
+            return;
         }
-    }
-
-    #[test]
-    fn a_page_selects_only_the_tests_that_read_it() {
-        let members = members().unwrap();
-        let history = changed("docs/history.md", &members);
-        assert!(history.crates.is_empty());
-        assert_eq!(Vec::from_iter(history.functions.keys()), ["peerglass"]);
-        assert_eq!(history.python, only(&["python/tests/test_history.py"]));
-        assert!(changed("CHANGELOG.md", &members).is_empty());
-    }
-
-    #[test]
-    fn every_rule_names_files_and_tests_that_exist() {
-        let members = members().unwrap();
-        for (start, _, texts) in RULES {
-            assert!(tools::root().join(start).exists(), "{start}");
-            assert_ne!(changed(start, &members).crates, Scope::All, "{start}");
-            for text in *texts {
-                assert!(!python_readers(&[text]).unwrap().is_empty(), "{text}");
+        if member.name == HACK {
+            self.selection.add_all();
+        } else if is_private {
+            self.add_package(&member.name);
+        } else {
+            for name in dependants(self.members, &member.name) {
+                self.add_package(name);
             }
         }
     }
+
+    fn add_package(&mut self, name: &str) {
+        if name != HACK && (name != MOBILE || self.selection.tier == Tier::Beds) {
+            self.selection.add_package(name);
+        }
+    }
+
+    /// Adds the tests of one Rust file. Unlike a whole crate, they compile no doctests.
+    fn add_source(&mut self, package: &str, source: &str) {
+        match package {
+            // Its shared library is built only if the whole crate is selected.
+            MOBILE => self.add_package(MOBILE),
+            _ => (self.selection).add_functions(package, sources::tests(source)),
+        }
+    }
+
+    /// Adds the tests of each file that names `page` in a string. Python may leave out `docs/`.
+    fn add_page(&mut self, page: &str) -> Result<(), Failure> {
+        let in_rust = [format!("page(\"{page}\")"), format!("../{page}\"")];
+        for (package, source) in rust_sources(self.members)? {
+            if in_rust.iter().any(|it| source.contains(it)) {
+                self.add_source(package, &source);
+            }
+        }
+        let Some(short) = page.strip_prefix("docs/") else {
+            self.add_readers(&format!("ROOT / \"{page}\""));
+            return Ok(());
+        };
+        self.add_readers(&format!("{page}\""));
+        self.add_readers(&format!("\"{short}\""));
+        // The tests of these two folders name a case by the stem alone.
+        let case = match short.split_once('/') {
+            Some(("api" | "tutorials", name)) => name.trim_end_matches(".md"),
+            _ => short,
+        };
+        self.want(&format!("[{case}]"));
+        // `guide.py` runs the examples of a guide before those of a reference that continues it.
+        let reference = words::read(&Path::new("docs/reference").join(short))?.unwrap_or_default();
+        let reference = Vec::from_iter(reference.split_whitespace()).join(" ");
+        if reference.contains("continue the guide's") {
+            self.want(&format!("[reference/{short}]"));
+        }
+        Ok(())
+    }
+
+    fn add_notebook(&mut self, status: &str, file: &str) {
+        if status.contains(['?', 'A', 'D']) {
+            (self.selection).add_functions("peerglass", vec![NOTEBOOKS_TEST.to_owned()]);
+        }
+        // A week's notebook runs with the solutions of its exercises.
+        if let Some(name) = file.strip_prefix("notebooks/course/")
+            && let Some((week, _)) = name.split_once('-')
+            && let solutions = format!("notebooks/solutions/test_week{week}.py")
+            && is_python_test(&solutions)
+        {
+            self.selection.add_whole(&solutions);
+        }
+    }
+
+    /// Adds the test files that import or run the module `file`, directly or not.
+    fn add_users(&mut self, file: &str) {
+        let (mut found, mut pending) = (BTreeSet::new(), vec![file]);
+        while let Some(file) = pending.pop() {
+            if found.insert(file) {
+                let users = self.modules.iter().filter(|(_, text)| uses(text, file));
+                pending.extend(users.map(|(user, _)| user.as_str()));
+            }
+        }
+        // Tests can load a helper in other ways too, such as through a pickle.
+        let is_unknown = found.len() == 1 && !file.starts_with("python/tests/test_");
+        if is_unknown || found.contains(CONFTEST) {
+            self.selection.add_package(EXTENSION);
+        }
+        for test in found.into_iter().filter(|it| is_python_test(it)) {
+            self.selection.python.add(test);
+        }
+    }
+
+    /// Adds the Python test files that contain `text`.
+    fn add_readers(&mut self, text: &str) {
+        for (file, source) in &self.modules {
+            if source.contains(text) && is_python_test(file) {
+                self.selection.python.add(file);
+            }
+        }
+    }
+
+    fn want(&mut self, name: &str) {
+        self.selection.wanted.insert(name.to_owned());
+    }
+}
+
+/// Returns whether the Python code `source` imports the module in `file`, or runs it as a script.
+fn uses(source: &str, file: &str) -> bool {
+    let name = module_name(file).unwrap_or_default();
+    let imports = |line: &str| {
+        let mut words = line.split_whitespace();
+        matches!(words.next(), Some("from" | "import")) && words.next() == Some(name)
+    };
+    source.lines().any(imports) || source.contains(&format!("with_name(\"{name}.py\")"))
+}
+
+/// Returns `guide` for `python/tests/guide.py`, and `None` for files in other folders.
+fn module_name(file: &str) -> Option<&str> {
+    let name = file.strip_prefix("python/tests/")?.strip_suffix(".py")?;
+    (!name.contains('/')).then_some(name)
 }
