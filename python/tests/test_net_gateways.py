@@ -51,6 +51,7 @@ def test_routes_come_and_go_with_their_peers_and_their_gateway(bridge: Bridge) -
     assert world.run(alice.routes()) == []
 
 
+@pytest.mark.long
 def test_a_fast_publisher_loses_nothing_in_the_queue_to_its_gateway() -> None:
     """Each subscriber's congestion window outgrows a third of that queue."""
     with World(seed=7, transports={"lan": 0.001, "websocket": 0.02}) as world:
