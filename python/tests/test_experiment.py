@@ -15,7 +15,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from peerglass.protocol import MESSAGES
-from sizes import sized
+from sizes import LONG, sized
 
 LABS = Path(__file__).parents[2] / "labs"
 
@@ -27,6 +27,16 @@ def of_lookups(runs: int) -> pg.Experiment:
     lossy = calm.but({"network.loss": 0.4})
     measures = {"seconds": "lookups.seconds.mean", "messages": "messages.FIND_NODE.sent"}
     return pg.Experiment({"calm": calm, "lossy": lossy}, measures=measures, runs=runs)
+
+
+@pytest.fixture(autouse=True)
+def _without_messages_of_other_tests(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each worker process would import every test file that defines a message."""
+    if LONG:
+        return
+    for name, cls in list(MESSAGES.items()):
+        if cls.__module__.partition(".")[0] not in ("peerglass", __name__):
+            monkeypatch.delitem(MESSAGES, name)
 
 
 @pytest.fixture(scope="module")
