@@ -23,10 +23,13 @@ collect_ignore = [] if LONG else ["test_papers.py", "test_papers_overlays.py"]
 
 NOTEBOOKS = Path(__file__).parents[2] / "notebooks"
 SLOW_NOTEBOOKS = (
+    "2-churn.ipynb",
+    "6-compare-strategies.ipynb",
     "papers/bittyrant.ipynb",
     "papers/chord-failures.ipynb",
     "papers/clustering.ipynb",
     "papers/disjoint-paths.ipynb",
+    "papers/fluid-model.ipynb",
     "papers/gossip-failures.ipynb",
     *(f"solutions/test_week{week:02}.py" for week in range(1, 13) if week != 4),
 )
