@@ -6,10 +6,11 @@ use peerglass_core::Peer;
 use peerglass_lab::Scenario;
 use peerglass_lab::invariants::Invariants;
 use peerglass_trace::{Off, Record, What};
+use test_support::page;
 
 use super::run_records::RunRecords;
 
-const LAB: &str = include_str!("../../../../labs/byzantine-leader.toml");
+const LAB: &str = "labs/byzantine-leader.toml";
 const EQUIVOCATE: &str = "behaviour = \"equivocate\"";
 
 fn lie(about: &str) -> String {
@@ -59,7 +60,7 @@ fn violated(text: &str, invariant: &str) -> bool {
 
 #[test]
 fn exactly_the_messages_with_forged_bytes_are_recorded_as_altered() {
-    let recorded = RunRecords::of(LAB, 6);
+    let recorded = RunRecords::of(&page(LAB), 6);
     // Commands are small numbers of eight bytes, and a forgery inverts the first.
     let is_forged = |record: &&Record| match &record.what {
         What::Sent { message, .. } => message.wire.windows(4).any(|at| at == [0xff, 0, 0, 0]),
@@ -87,12 +88,13 @@ fn exactly_the_messages_with_forged_bytes_are_recorded_as_altered() {
 
 #[test]
 fn one_lying_raft_leader_violates_safety_and_a_silent_one_does_not() {
-    assert!(violated(LAB, "state-machine-safety"));
+    let lab = page(LAB);
+    assert!(violated(&lab, "state-machine-safety"));
     assert!(violated(
-        &LAB.replace(EQUIVOCATE, &lie("values")),
+        &lab.replace(EQUIVOCATE, &lie("values")),
         "log-matching"
     ));
-    let silent = LAB.replace(EQUIVOCATE, "behaviour = \"silent\"");
+    let silent = lab.replace(EQUIVOCATE, "behaviour = \"silent\"");
     assert!(!violated(&silent, "all"));
     let recorded = RunRecords::of(&silent, 6);
     assert_eq!(recorded.numbers["measures.conflicts"], 0.0);
