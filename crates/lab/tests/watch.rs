@@ -165,11 +165,11 @@ impl RunRecords {
     /// Returns the time from each peer's first start until it had `count` contacts.
     fn until_known(&self, count: usize) -> Vec<f64> {
         let first = |(peer, lives): (&Peer, &Vec<(usize, bool)>)| {
-            let own = || self.links.iter().filter(|held| held.from == *peer);
-            let known = |at: usize| self.at(at).filter(|held| held.from == *peer).count();
-            let enough = own()
-                .map(|held| held.since)
-                .filter(|at| known(*at) >= count);
+            let own = self.links.iter().filter(|held| held.from == *peer);
+            let spans = Vec::from_iter(own.map(|held| held.since..held.until));
+            let known = |at: &usize| spans.iter().filter(|span| span.contains(at)).count();
+            let starts = spans.iter().map(|span| span.start);
+            let enough = starts.filter(|at| known(at) >= count);
             Some(self.seconds(lives[0].0, enough.min()?))
         };
         self.lives.iter().filter_map(first).collect()
@@ -271,8 +271,8 @@ fn breaks(both: &Graph, order: &[Peer]) -> f64 {
         let left: BTreeSet<Peer> = order[*gone..].iter().copied().collect();
         let rest = |known: &BTreeSet<Peer>| known & &left;
         let rest: Graph = left.iter().map(|peer| (*peer, rest(&both[peer]))).collect();
-        let largest = left.iter().map(|peer| steps(&rest, *peer).len()).max();
-        2 * largest.unwrap_or(0) < left.len()
+        left.iter()
+            .all(|peer| 2 * steps(&rest, *peer).len() < left.len())
     };
     let gone = (0..order.len()).find(falls_apart).unwrap_or(order.len());
     gone as f64 / order.len() as f64

@@ -37,8 +37,8 @@ fn a_member_who_has_missed_a_removal_learns_of_it_on_meeting_the_creator() {
             alice.call(|chat, cx| chat.block("bob", cx));
         }
         alice.execute(remove(Some("carol")));
-        alice.wait(8 * 24 * 3600);
-        bob.wait(8 * 24 * 3600);
+        alice.wait_days(8);
+        bob.wait_days(8);
         alice.restart();
         assert!(!is_alone_with_alice(&mut bob));
         alice.call(|chat, cx| chat.unblock("bob", cx));

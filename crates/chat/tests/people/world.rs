@@ -293,6 +293,14 @@ impl Harness {
         self.call(|chat, cx| *chat = Chat::restore(&saved, cx).unwrap())
     }
 
+    /// Lets days pass. The default tier announces only hourly meanwhile, because signing is slow.
+    pub(crate) fn wait_days(&mut self, days: u64) {
+        let usual = self.config.announce;
+        self.config.announce = test_support::sized(Duration::from_secs(3600), usual);
+        self.wait(days * 24 * 3600);
+        self.config.announce = usual;
+    }
+
     /// Delivers what this peer has `sent` to `other`, and all replies. Returns this peer's effects,
     /// then those of `other`.
     pub(crate) fn exchange(&mut self, other: &mut Self, sent: Effects) -> [Effects; 2] {
