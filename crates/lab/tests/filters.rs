@@ -20,7 +20,7 @@ fn rows() -> Vec<Row> {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../labs/first-look.toml");
     let scenario = Scenario::load(&file)
         .expect("the lab is valid")
-        .with_peers(60);
+        .with_peers(test_support::sized(30, 60));
     let mut run = Run::new(
         scenario,
         1,

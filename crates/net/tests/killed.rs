@@ -167,7 +167,7 @@ fn kills(default: usize) -> usize {
 /// Repeatedly kills both peers while one sends to the other, and checks the results.
 fn judge(folder: &Path) {
     enable_loopback();
-    let kills = kills(20);
+    let kills = kills(test_support::sized(6, 20));
     let [said, heard, delivered] = ["said", "heard", "delivered"].map(|file| folder.join(file));
     let mut rng = Rng::new(19);
     let mut both = ["alice", "bob"].map(|name| Program::start(name, folder));

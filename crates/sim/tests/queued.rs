@@ -264,7 +264,9 @@ fn the_count_of_bytes_is_exact_every_half_second_and_never_ahead_of_the_link() {
 
 #[test]
 fn threads_and_forks_continue_with_the_packets_in_links() {
-    for case in cases().into_iter().filter(|it| it.bulk.is_none()) {
+    let cases = cases().into_iter().filter(|it| it.bulk.is_none());
+    // The step shares no factor with a dimension, so the sample has each value of each.
+    for case in cases.step_by(test_support::sized(5, 1)) {
         let mut sim = case.start();
         sim.run_until(ms(700));
         let mut fork = sim.clone().with_recorder(peerglass_record::Off);

@@ -104,8 +104,8 @@ fn a_publication_right_after_the_dial_reaches_every_member() {
 
 #[test]
 fn under_crashes_a_newcomer_hears_soon_and_durable_subscribers_get_everything() {
-    let size = sized(10, 100);
-    let crashes = sized(4, 12);
+    let size = sized(6, 100);
+    let crashes = sized(2, 12);
     let mut rng = Rng::new(1);
     let mut group = Group::new();
     (0..size).for_each(|_| group.join());

@@ -83,7 +83,7 @@ fn case(mut number: usize) -> Option<Case> {
 #[test]
 fn a_reader_that_keeps_up_gets_every_transient_publication() {
     // No step shares a factor with a dimension, so the sample has each value of each.
-    let steps: &[usize] = sized(&[185][..], &[5, 37][..]);
+    let steps: &[usize] = sized(&[259][..], &[5, 37][..]);
     for number in (0_usize..).filter(|it| steps.iter().any(|step| it.is_multiple_of(*step))) {
         let Some(case) = case(number) else {
             return;
@@ -96,8 +96,10 @@ fn a_reader_that_keeps_up_gets_every_transient_publication() {
 #[test]
 fn a_stream_resumes_within_a_minute_of_a_long_outage() {
     let cases = [("bob", 100, 15), ("bob", 385, 65), ("publisher", 385, 65)];
-    for route in [Route::Direct, Route::Gateway, Route::Member] {
-        for (side, outage, limit) in cases {
+    let routes = [Route::Direct, Route::Gateway, Route::Member];
+    for (turn, route) in routes.into_iter().enumerate() {
+        // In the default tier, each route gets one of the cases.
+        for (side, outage, limit) in cases.into_iter().skip(sized(turn, 0)).step_by(sized(3, 1)) {
             let case = Case {
                 route,
                 rate: 5_000_000,
