@@ -127,12 +127,12 @@ fn how_many_at_once() {
 }
 
 #[test]
-fn churn() {
+fn churn_in_long_tier() {
     shows_in_sample("churn");
 }
 
 #[test]
-fn partition() {
+fn partition_in_long_tier() {
     shows_in_sample("partition");
 }
 

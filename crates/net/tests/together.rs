@@ -142,7 +142,7 @@ async fn a_broadcast_reaches_the_online_contacts() {
 }
 
 #[tokio::test]
-async fn ten_thousand_messages_for_a_silent_contact_block_no_other() {
+async fn ten_thousand_messages_for_a_silent_contact_block_no_other_in_long_tier() {
     const ALL: usize = 10_000;
     let hub = Hub::default();
     let folder = tempfile::tempdir().unwrap();
