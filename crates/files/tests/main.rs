@@ -29,7 +29,9 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        let content = (0..SIZE).map(|at| (at / 251 + at % 251) as u8).collect();
+        let period = Vec::from_iter((0..251 * 256_usize).map(|at| (at / 251 + at % 251) as u8));
+        let mut content = period.repeat(SIZE.div_ceil(period.len()));
+        content.truncate(SIZE);
         let dir = tempfile::tempdir().unwrap();
         let world = Self { dir, content };
         fs::write(world.path("x.bin"), &world.content).unwrap();

@@ -353,13 +353,20 @@ impl Ended {
     }
 }
 
-/// Polls until `condition` holds, for conditions that no process prints.
+/// Polls until `condition` holds, for conditions that no process prints. A costly condition, such
+/// as one that runs a command, is polled less often.
 #[track_caller]
 pub(crate) fn until(what: &str, condition: impl Fn() -> bool) {
     let end = Instant::now() + LIMIT;
-    while !condition() {
+    loop {
+        let began = Instant::now();
+        if condition() {
+            return;
+        }
         assert!(Instant::now() < end, "it did not come to it that {what}");
-        std::thread::park_timeout(Duration::from_millis(5));
+        let pause =
+            (began.elapsed() * 4).clamp(Duration::from_millis(5), Duration::from_millis(200));
+        std::thread::park_timeout(pause);
     }
 }
 
@@ -397,12 +404,12 @@ pub(crate) fn noise(bytes: usize, seed: &str) -> Vec<u8> {
     let mut state = seed.bytes().fold(bytes as u64, |state, byte| {
         state.wrapping_mul(31).wrapping_add(u64::from(byte))
     });
-    let mut content = Vec::new();
-    while content.len() < bytes {
+    let mut content = vec![0_u8; bytes.next_multiple_of(8)];
+    for word in content.as_chunks_mut::<8>().0 {
         state = state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        content.extend_from_slice(&state.to_le_bytes());
+        *word = state.to_le_bytes();
     }
     content.truncate(bytes);
     content

@@ -83,12 +83,12 @@ pub fn name(data: &[u8]) -> Cid {
 
 pub fn content(bytes: usize, seed: u8) -> Vec<u8> {
     let mut state = u64::from(seed) + 1;
-    let mut out = Vec::with_capacity(bytes + 8);
-    while out.len() < bytes {
+    let mut out = vec![0_u8; bytes.next_multiple_of(8)];
+    for word in out.as_chunks_mut::<8>().0 {
         state = state
             .wrapping_mul(6_364_136_223_846_793_005)
             .wrapping_add(1_442_695_040_888_963_407);
-        out.extend_from_slice(&state.to_le_bytes());
+        *word = state.to_le_bytes();
     }
     out.truncate(bytes);
     out
