@@ -5,6 +5,8 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use test_support::sized;
+
 use crate::support::*;
 
 fn get<'a>(arguments: &[&'a str]) -> Vec<&'a str> {
@@ -158,7 +160,7 @@ fn more_identical_files_than_file_descriptors_arrive() {
 #[test]
 fn a_killed_download_resumes_at_once_or_yields_to_another() {
     let (here, there) = (Home::new(), Home::new());
-    let content = here.file("file", 30 << 20);
+    let content = here.file("file", sized(18 << 20, 30 << 20));
     let other = here.file("other", 1000);
     let (_sharer, shared) = here.share(&["file"]);
     let (_second, second) = here.share(&["other", "--data-dir", "second"]);
@@ -173,9 +175,9 @@ fn a_killed_download_resumes_at_once_or_yields_to_another() {
             "--data-dir",
             "data",
         ]));
-        until("half of it is there", || {
+        until("some of it is there", || {
             let found = part.metadata();
-            found.is_ok_and(|found| found.blocks() > 14 << 11) || there.has("file")
+            found.is_ok_and(|found| found.blocks() > sized(4 << 11, 14 << 11)) || there.has("file")
         });
         running.kill();
     };

@@ -7,6 +7,8 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use test_support::sized;
+
 use crate::support::*;
 
 const MIB: usize = 1 << 20;
@@ -226,13 +228,14 @@ fn an_interrupted_or_killed_fetch_leaves_nothing_under_the_final_name_and_resume
 fn the_simulator_writes_the_same_bytes_in_every_process() {
     let home = Home::new();
     let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/../../labs/first-look.toml");
+    let peers = sized("20", "60");
     let run = |out: &str, seed: &str| {
         let ended = home
             .run(&[
-                "sim", scenario, "--peers", "60", "--seed", seed, "--out", out, "--json",
+                "sim", scenario, "--peers", peers, "--seed", seed, "--out", out, "--json",
             ])
             .fine();
-        assert_eq!(ended.json()["peers"], 60);
+        assert_eq!(ended.json()["peers"].to_string(), peers);
         tree(&home.path(out))
     };
     let first = run("first", "7");

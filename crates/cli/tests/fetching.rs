@@ -5,6 +5,8 @@ use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::process::Command;
 
+use test_support::sized;
+
 use crate::support::*;
 
 const MIB: usize = 1 << 20;
@@ -48,7 +50,7 @@ fn a_fetch_that_is_killed_again_and_again_ends_by_the_same_command() {
     let part = there.path("album.part");
     let out = there.path("album");
     let mut random = noise(800, "kills").into_iter();
-    for round in 0..test_support::sized(2, 4) {
+    for round in 0..sized(1, 4) {
         let mut shares: Vec<u64> = random.by_ref().take(3).map(u64::from).collect();
         shares.sort_unstable();
         for share in shares {
@@ -75,7 +77,7 @@ fn a_fetch_that_is_killed_again_and_again_ends_by_the_same_command() {
 #[test]
 fn a_download_whose_part_was_damaged_is_completed_by_the_same_command() {
     let (here, there) = (Home::new(), Home::new());
-    let content = here.file("file", 20 * MIB);
+    let content = here.file("file", sized(14, 20) * MIB);
     let (_sharer, shared) = here.share(&["file"]);
     let command = get(&[field(&shared, "ticket"), "-o", "file"]);
     let part = there.path("file.part");
@@ -94,7 +96,7 @@ fn a_download_whose_part_was_damaged_is_completed_by_the_same_command() {
     for damage in damages {
         let running = there.start(&command);
         until("some blocks are there", || {
-            there.has("file") || on_disk(&part) > 6 * MIB as u64
+            there.has("file") || on_disk(&part) > sized(4, 6) * MIB as u64
         });
         running.kill();
         if part.exists() {

@@ -161,17 +161,7 @@ fn inspect_writes_the_same_graphs_as_topology() {
 #[test]
 fn the_bytes_of_a_message_are_shown_field_by_field() {
     let home = Home::new();
-    home.run(&[
-        "sim",
-        SCENARIO,
-        "--peers",
-        "60",
-        "--out",
-        "run",
-        "--capture",
-        "wire",
-    ])
-    .fine();
+    simulate(&home, &["--out", "run", "--capture", "wire"]);
     let first = |filter: &str| {
         home.out(&[
             "inspect", "run", "--filter", filter, "--limit", "1", "--as", "jsonl",
@@ -242,8 +232,9 @@ fn the_bytes_of_a_message_are_shown_field_by_field() {
 #[test]
 fn a_recorded_run_can_be_made_again_from_its_directory_alone() {
     let home = Home::new();
+    let peers = sized("15", "40");
     home.run(&[
-        "sim", SCENARIO, "--peers", "40", "--seed", "9", "--out", "run",
+        "sim", SCENARIO, "--peers", peers, "--seed", "9", "--out", "run",
     ])
     .fine();
     home.run(&["sim", "run/scenario.toml", "--out", "deep/er/again"])
