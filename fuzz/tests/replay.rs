@@ -34,7 +34,7 @@ fn inputs(target: &str) -> Vec<(PathBuf, Vec<u8>)> {
 fn around(bytes: &[u8], mut feed: impl FnMut(&[u8])) {
     feed(bytes);
     // Longer inputs are mutated at intervals only, so that the whole corpus takes seconds.
-    let dense = sized(48, 512);
+    let dense = sized(16, 512);
     for at in (0..bytes.len()).step_by(1 + bytes.len() / dense) {
         feed(&bytes[..at]);
         let mut changed = bytes.to_vec();

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use peerglass_maelstrom::{Nemesis, Topology, Verdict, Workload};
+use test_support::sized;
 
 use crate::{fails, passes, test_of};
 
@@ -13,7 +14,7 @@ fn a_node_without_retries_fails_under_partitions_with_every_seed() {
     test.nemesis = vec![Nemesis::Partition];
     // So few requests and such short partitions that chance would catch nothing.
     (test.rate, test.nemesis_interval) = (0.1, Duration::from_millis(10));
-    for seed in 0..6 {
+    for seed in 0..sized(3, 6) {
         test.seed = seed;
         assert_eq!(test.run().unwrap().strict_verdict(), Verdict::Invalid);
     }
