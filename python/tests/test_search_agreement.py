@@ -123,9 +123,9 @@ def test_what_one_search_reaches_the_others_reach_too(seed: int) -> None:
     bounded = [reached(it, partial(check_briefly, options)) for it in (lab, uncopied)]
     assert bounded[0] == bounded[1] <= possible
     for scenario in (lab, uncopied):
-        assert reached(scenario, lambda it: it.hunt(runs=100, **options)) <= possible
+        assert reached(scenario, lambda it: it.hunt(runs=sized(30, 100), **options)) <= possible
     marked = generated(seed, has_markers=True)
-    for goal in random.Random(seed).sample(sorted(possible), min(2, len(possible))):
+    for goal in random.Random(seed).sample(sorted(possible), min(sized(1, 2), len(possible))):
         laws = [lambda world, goal=goal: states_of(world) != goal]
         shortest = lab.but(invariants=laws).check(**options)
         again = lab.but(invariants=laws).recheck(shortest)

@@ -11,7 +11,7 @@ import peerglass as pg
 import pytest
 from peerglass import _search_command
 from programs import python
-from sizes import sized
+from sizes import long_after, sized
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
 
@@ -75,15 +75,18 @@ def test_the_command_takes_the_number_of_peers_from_the_case() -> None:
 
 @pytest.mark.parametrize(
     ("words", "remedy"),
-    [
-        ("recheck bank.found.json bank.py", "`peerglass recheck bank.py bank.found.json`"),
-        ("recheck case.toml bank.py:lab", "`peerglass recheck bank.py:lab case.toml`"),
-        ("recheck a.hunt-3.toml a.toml", "`peerglass recheck a.toml a.hunt-3.toml`"),
-        ("check bank.py:paid_once", "An invariant belongs in the Scenario's `invariants`"),
-        ("hunt bank.py --byzantine", "`--kinds byzantine`"),
-        ("hunt bank.py --check paid_once", "the `invariants` of its Scenario"),
-        ("check bank.py --invariants paid_once", "the `invariants` of its Scenario"),
-    ],
+    long_after(
+        4,
+        [
+            ("recheck bank.found.json bank.py", "`peerglass recheck bank.py bank.found.json`"),
+            ("check bank.py:paid_once", "An invariant belongs in the Scenario's `invariants`"),
+            ("hunt bank.py --byzantine", "`--kinds byzantine`"),
+            ("hunt bank.py --check paid_once", "the `invariants` of its Scenario"),
+            ("check bank.py --invariants paid_once", "the `invariants` of its Scenario"),
+            ("recheck case.toml bank.py:lab", "`peerglass recheck bank.py:lab case.toml`"),
+            ("recheck a.hunt-3.toml a.toml", "`peerglass recheck a.toml a.hunt-3.toml`"),
+        ],
+    ),
 )
 def test_a_mistaken_command_gets_its_remedy(words: str, remedy: str) -> None:
     said = python("-m", "peerglass", *words.split(), code=2).stderr

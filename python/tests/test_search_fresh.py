@@ -195,7 +195,7 @@ def is_fresh(world: pg.World) -> bool:
 STALE = pg.Scenario(Trusts, peers=2, asks=[pg.ask(0, None)], invariants=[is_fresh])
 
 
-@pytest.mark.parametrize("beat", [0.1, 1.0])
+@pytest.mark.parametrize("beat", [pytest.param(0.1, marks=pytest.mark.long), 1.0])
 def test_a_timer_without_an_effect_holds_up_no_delay(beat: float, tmp_path: Path) -> None:
     lab = STALE.but(parameters={"beat": beat})
     found = lab.hunt(runs=200, max_faults=0)
@@ -338,7 +338,7 @@ def test_a_recheck_waits_for_pending_timers(waits: list[int]) -> None:
     assert bank(Later).recheck(search("hunt", bank(Bank), "copied")).broken
 
 
-@pytest.mark.parametrize("emits", [False, True])
+@pytest.mark.parametrize("emits", [pytest.param(False, marks=pytest.mark.long), True])
 def test_a_recheck_does_not_wait_for_a_day_of_heartbeats(emits: bool) -> None:
     class Beats(Bank):
         def on_command(self, amount: int, cx: pg.Context) -> None:

@@ -14,6 +14,7 @@ import numpy as np
 import peerglass as pg
 import pytest
 from peerglass._search.invariants import resetting
+from sizes import sized
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
 
@@ -132,7 +133,7 @@ def test_an_invariant_with_a_memory_sees_one_run_at_a_time(law: Any, simulation:
     # The cases share their invariants.
     with resetting([law]):
         SIMULATIONS[simulation](terms(Terms, law)[0])
-        assert not right.hunt(runs=100, max_faults=0)
+        assert not right.hunt(runs=sized(20, 100), max_faults=0)
         found = wrong.hunt(runs=100, max_faults=0)
         assert "term 2 -> 1" in str(found)
         assert wrong.recheck(found).broken and not right.recheck(found)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import importlib.util
+import itertools
 import sys
 from pathlib import Path
 from types import ModuleType
@@ -20,7 +21,7 @@ from generated import seeds
 from peerglass.assignment import _failure, layout
 from peerglass.assignment.task import Task
 from peerglass.world import World
-from sizes import sized
+from sizes import long_after, long_unless, sized
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
 
@@ -231,10 +232,17 @@ def imported(
     return module
 
 
+def is_default(name: str, is_wrong: bool) -> bool:
+    """A log can give the correct version a gap. For the wrong one, a few logs stand for all."""
+    is_logged = STYLES[name].vote.startswith(logged("").vote)
+    return not (is_wrong and is_logged) or name in ("log in a list", "print with the time")
+
+
 @pytest.mark.parametrize("seed", seeds(range(sized(1, 10))))
 @pytest.mark.parametrize("method", ["check", "hunt"])
-@pytest.mark.parametrize("is_wrong", [False, True])
-@pytest.mark.parametrize("name", STYLES)
+@pytest.mark.parametrize(
+    ("name", "is_wrong"), long_unless(is_default, itertools.product(STYLES, [False, True]))
+)
 def test_the_verdict_is_the_true_one_or_a_gap(
     name: str,
     is_wrong: bool,
@@ -443,18 +451,21 @@ lab = pg.Scenario(Collects, peers=6, invariants=[lambda it: not it.peers[0].stat
 
 @pytest.mark.parametrize(
     ("vote", "timer", "is_wrong", "gap"),
-    [
-        ("NOBODY", "None", "self.acks == ORDER and self.vote is NOBODY", "`object()`"),
-        ("EMPTY", "None", "self.acks == ORDER and self.vote is EMPTY", "a marker"),
-        ("EMPTY", "None", "self.acks == ORDER and self.vote == EMPTY", "a marker"),
-        ("EMPTY", "None", "self.acks == ORDER and EMPTY is self.vote", "a marker"),
-        ("EMPTY", "None", "self.acks == ORDER and self.vote in (EMPTY, None)", "a marker"),
-        ("EMPTY", "None", "self.acks == ORDER and [0, self.vote] == [0, EMPTY]", "a marker"),
-        ("names.NONE", "None", "self.acks == ORDER and self.vote is names.NONE", "a marker"),
-        ("FROZEN", "None", "self.acks == ORDER and self.vote is FROZEN", "a marker"),
-        ("None", "NOBODY", "self.acks == ORDER and timer is NOBODY", "`object()`"),
-        ("None", "self.acks", "timer == ORDER", "a timer holds"),
-    ],
+    long_after(
+        3,
+        [
+            ("None", "self.acks", "timer == ORDER", "a timer holds"),
+            ("NOBODY", "None", "self.acks == ORDER and self.vote is NOBODY", "`object()`"),
+            ("EMPTY", "None", "self.acks == ORDER and self.vote is EMPTY", "a marker"),
+            ("EMPTY", "None", "self.acks == ORDER and self.vote == EMPTY", "a marker"),
+            ("EMPTY", "None", "self.acks == ORDER and EMPTY is self.vote", "a marker"),
+            ("EMPTY", "None", "self.acks == ORDER and self.vote in (EMPTY, None)", "a marker"),
+            ("EMPTY", "None", "self.acks == ORDER and [0, self.vote] == [0, EMPTY]", "a marker"),
+            ("names.NONE", "None", "self.acks == ORDER and self.vote is names.NONE", "a marker"),
+            ("FROZEN", "None", "self.acks == ORDER and self.vote is FROZEN", "a marker"),
+            ("None", "NOBODY", "self.acks == ORDER and timer is NOBODY", "`object()`"),
+        ],
+    ),
 )
 def test_a_copy_hides_no_bug_that_needs_one_order_in_120(
     vote: str, timer: str, is_wrong: str, gap: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

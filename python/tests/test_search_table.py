@@ -196,12 +196,18 @@ def folder(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 
 
 def case(cell: Cell, entrance: type) -> Any:
-    """The command calls the same searches as Python, so the default tier gives it few cells."""
+    """The command calls the same searches as Python, so the default tier gives it one cell."""
     name = f"{cell.name}-{cell.method}"
     if entrance is InPython:
-        is_long = name in ("swarm-check", "torrent-check", "torrent-hunt")
+        is_long = name in (
+            "raft-hunt",
+            "kademlia-hunt",
+            "swarm-check",
+            "torrent-check",
+            "torrent-hunt",
+        )
     else:
-        is_long = name not in ("goal-check", "discovery-hunt")
+        is_long = name != "goal-check"
     marks = pytest.mark.long if is_long else ()
     return pytest.param(cell, entrance, id=f"{name}-{entrance.__name__}", marks=marks)
 

@@ -11,6 +11,7 @@ from typing import Any
 import peerglass as pg
 import pytest
 from programs import python
+from sizes import sized
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*incomplete")
 
@@ -82,10 +83,12 @@ def test_a_round_from_all_to_all_is_no_livelock() -> None:
 def test_a_duration_that_no_run_reaches_is_a_gap() -> None:
     class Chatty(Heartbeat):
         def on_message(self, sender: pg.Peer, number: int, cx: pg.Context) -> None:
-            cx.emit("beat")
+            for _ in range(events):
+                cx.emit("beat")
 
+    events, cut_at = sized((5, 201), (1, 1001))
     found = pg.Scenario(Chatty, peers=2, duration=2000).hunt(runs=1, max_faults=0)
-    assert found and "1001 s of the scenario's 2000 s" in found.gaps[0]
+    assert found and f"{cut_at} s of the scenario's 2000 s" in found.gaps[0]
 
 
 def test_the_default_duration_is_reached_too() -> None:
@@ -107,21 +110,25 @@ def test_the_default_duration_is_reached_too() -> None:
 
 
 class Hoards(pg.Protocol):
-    item = ""
+    item, hoards_after = "", 0
 
     def start(self, cx: pg.Context) -> None:
         self.ticks, self.log = 0, ""
         cx.wake_in(1)
 
     def on_timer(self, timer: None, cx: pg.Context) -> None:
-        self.ticks, self.log = self.ticks + 1, self.log + self.item
+        self.ticks += 1
+        if self.ticks > self.hoards_after:
+            self.log += self.item
         cx.wake_in(1)
 
 
 def test_a_long_run_keeps_to_the_time_and_the_memory() -> None:
     lab = pg.Scenario(Hoards, peers=1, duration=1000)
     assert "raise `seconds`" in lab.hunt(seconds=1e-6, kinds=[]).gaps[0]
-    assert "or memory" in lab.but(parameters={"item": "x" * 1000}).hunt(runs=1, kinds=[]).gaps[0]
+    # The limit applies to the number of states times the size of the latest, so few need be large.
+    hoard = {"item": "x" * sized(20_000, 1000), "hoards_after": sized(480, 0)}
+    assert "or memory" in lab.but(parameters=hoard).hunt(runs=1, kinds=[]).gaps[0]
 
 
 def test_a_message_storm_is_not_blamed_on_the_duration() -> None:
