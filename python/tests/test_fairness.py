@@ -1,5 +1,6 @@
 """A/A tests: a class or a fault has the same effect on one range of peers as on another."""
 
+import itertools
 import math
 from collections.abc import Callable
 from functools import cache
@@ -118,8 +119,14 @@ def test_simultaneous_streams_arrive_as_early_under_any_number(
     assert_equal_means(is_first, range(1, 2), range(4, 5))
 
 
-@pytest.mark.parametrize("who", ["all", range(6), [0, 1, 2, 3, 4, 5]], ids=str)
-@pytest.mark.parametrize("kind", ["down", "up"])
+@pytest.mark.parametrize(
+    ("kind", "who"),
+    long_unless(
+        lambda kind, who: (kind == "up") == (who == "all"),
+        itertools.product(["down", "up"], ["all", range(6), [0, 1, 2, 3, 4, 5]]),
+    ),
+    ids=str,
+)
 def test_a_gradual_fault_strikes_as_early_under_any_number(kind: str, who: Any) -> None:
     faults: Any = [
         {"kind": fault, "who": who, "at": at, "within": 6}

@@ -14,6 +14,7 @@ import pytest
 from peerglass import net
 from peerglass.net.testing import assert_eventually
 from peerglass.world import World
+from sizes import long_after
 
 Work = Callable[[], Awaitable[object]]
 NO_FAULTS: dict[str, Any] = {"runs": 2, "max_faults": 0}
@@ -394,14 +395,17 @@ def test_results_of_gather_that_are_never_read_hide_no_assertion(handler: Any) -
 
 @pytest.mark.parametrize(
     "read",
-    [
-        lambda results, _: results[0],
-        lambda results, _: [*results],
-        lambda results, _: [None] + results,  # noqa: RUF005
-        lambda results, _: results.pop(),
-        lambda results, _: f"{results}",
-        lambda _, task: task.exception(),
-    ],
+    long_after(
+        2,
+        [
+            lambda results, _: results[0],
+            lambda _, task: task.exception(),
+            lambda results, _: [*results],
+            lambda results, _: [None] + results,  # noqa: RUF005
+            lambda results, _: results.pop(),
+            lambda results, _: f"{results}",
+        ],
+    ),
 )
 def test_a_handler_may_read_an_assertion_that_gather_returns(read: Any) -> None:
     async def handler(_: object) -> None:

@@ -253,7 +253,7 @@ def schedules_a_refusal(future: asyncio.Future[None]) -> None:
     [
         (sets_a_refusal, False, False),
         (sets_a_refusal, False, True),
-        (sets_a_refusal, True, True),
+        pytest.param(sets_a_refusal, True, True, marks=pytest.mark.long),
         (schedules_a_refusal, True, True),
         (passes_on_an_accident, False, True),
     ],
@@ -275,7 +275,9 @@ def test_a_handler_may_refuse_through_a_future(
 
         return handle
 
-    found = World.hunt(lambda world: deliver(world, "request", new_handler), runs=15, **CRASHES)
+    found = World.hunt(
+        lambda world: deliver(world, "request", new_handler), runs=sized(8, 15), **CRASHES
+    )
     assert bool(found) == (settle is passes_on_an_accident) and "KeyError" in caplog.text
 
 
@@ -284,7 +286,7 @@ def test_a_handler_may_refuse_through_a_future(
 def test_a_refusal_does_not_depend_on_a_path(name: str, is_found: bool, folder: str) -> None:
     names: dict[str, Any] = {"__name__": "carts"}
     exec(compile(f"def {name}(item): raise KeyError", f"/{folder}/carts.py", "exec"), names)
-    found = World.hunt(shop("request", lambda it: names[name](it)), runs=15, **CRASHES)
+    found = World.hunt(shop("request", lambda it: names[name](it)), runs=sized(8, 15), **CRASHES)
     assert isinstance(found.error, KeyError) == is_found
 
 
