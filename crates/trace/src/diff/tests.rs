@@ -76,6 +76,8 @@ fn a_read_error_is_reported() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(test_support::sized(96, 256)))]
+
     /// If one column of one record is changed, the runs diverge at that record and column.
     #[test]
     fn runs_diverge_at_the_first_record_that_differs_in_any_column(at in 0usize..9, column in 0usize..12) {

@@ -17,7 +17,7 @@ fn pairing_detects_a_difference_that_independent_samples_hide() {
 }
 
 #[test]
-fn intervals_have_their_stated_coverage() {
+fn intervals_have_their_stated_coverage_in_long_tier() {
     let mut rng = Rng::new(7);
     let mut student = 0;
     let mut bootstrap = 0;
