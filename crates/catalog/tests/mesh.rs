@@ -1,6 +1,7 @@
 //! The BitChat mesh on the simulated radio.
 
 use peerglass_lab::experiment::Experiment;
+use test_support::is_long;
 
 use crate::support::{Figures, lab, parse};
 
@@ -62,10 +63,12 @@ fn the_invariants_hold_under_crashes_duplication_and_corruption() {
 }
 
 #[test]
-fn the_lab_shows_what_it_says_in_long_tier() {
+fn the_lab_shows_what_it_says() {
     let experiment = Experiment::load_about(&lab("mesh"), peerglass_catalog::protocols());
     for variant in experiment.unwrap().variants {
-        Figures::of(&variant.scenario, 1);
+        if is_long() || variant.name.starts_with("3:") {
+            Figures::of(&variant.scenario, 1);
+        }
     }
 }
 

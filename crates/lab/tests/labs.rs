@@ -127,12 +127,12 @@ fn how_many_at_once() {
 }
 
 #[test]
-fn churn_in_long_tier() {
+fn churn() {
     shows_in_sample("churn");
 }
 
 #[test]
-fn partition_in_long_tier() {
+fn partition() {
     shows_in_sample("partition");
 }
 
