@@ -111,7 +111,7 @@ fn with_a_twentieth_of_all_messages_damaged_lookups_resolve_and_files_arrive_who
 
 #[test]
 fn with_every_message_damaged_the_run_ends_and_nothing_wrong_is_accepted() {
-    for seed in [1, 2] {
+    for seed in test_support::seeds(1..3) {
         let mut run = Run::new(scenario(1.0, "120 s"), seed, peerglass_trace::Off)
             .expect("the scenario can be run");
         run.run_on(2, |_| {});

@@ -221,7 +221,7 @@ fn a_swarm_that_starts_over_a_long_time_ends_soon_after_its_last_start() {
     };
     // Early receivers yield to latecomers, so the longest download says nothing here.
     let ended = swarm.with(&format!("0..{}", receivers + 1), 36.0, "kind = 'crash'");
-    for seed in 0..sized(1, 5) {
+    for seed in seeds(0..sized(1, 5)) {
         assert_eq!(ended.run(seed).whole, receivers);
     }
 }

@@ -163,7 +163,7 @@ fn whole_game(sim: &mut World, moves: &[u8]) {
 
 #[test]
 fn both_players_agree_despite_loss_and_duplication() {
-    for seed in 0..test_support::sized(2, 10) {
+    for seed in test_support::seeds(0..test_support::sized(2, 10)) {
         for moves in [&[0, 4, 1, 5, 2][..], &[4, 0, 1, 2, 3, 5, 6, 7, 8]] {
             let mut sim = world(2, seed, 0.3, 0.2);
             run(&mut sim, 120);

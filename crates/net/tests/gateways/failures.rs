@@ -144,7 +144,7 @@ fn replayed_traffic_delivers_nothing_twice_and_brings_no_route_back() {
     site.wait(30);
     let mut packets = wire.take();
     packets.retain(|packet| packet.from != "dave");
-    Rng::new(4).shuffle(&mut packets);
+    Rng::new(seeds(4..5).start).shuffle(&mut packets);
     packets.iter().for_each(|packet| site.world.inject(packet));
     site.wait(1);
     assert_eq!(site.bodies("bob"), [b"once"]);
