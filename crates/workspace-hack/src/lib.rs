@@ -10,7 +10,7 @@
 #[cfg(target_os = "linux")]
 use mimalloc as _;
 use {
-    clap as _, indexmap as _, libp2p as _, peerglass_ble as _, peerglass_store as _,
-    peerglass_trace as _, regex_syntax as _, semver as _, serde_core as _, serde_json as _,
-    siphasher as _, tokio as _, x25519_dalek as _, yasna as _,
+    clap as _, indexmap as _, libp2p as _, peerglass as _, peerglass_ble as _,
+    peerglass_store as _, peerglass_trace as _, regex_syntax as _, semver as _, serde_core as _,
+    serde_json as _, siphasher as _, tokio as _, x25519_dalek as _, yasna as _,
 };

@@ -30,9 +30,6 @@ pub(super) fn check(metadata: &Metadata) -> Result<Verdict, Failure> {
         .map(|it| it.name.as_str());
     for name in names.filter(|it| !BUILT_APART.contains(it)) {
         let alone = tree(&[&["--package", name][..], &SAME_FEATURES].concat())?;
-        // Only the extension has other features of the program, and it is not built here.
-        let alone = alone.lines().filter(|it| !it.starts_with("peerglass v"));
-        let alone = Vec::from_iter(alone).join("\n");
         problems.extend(judge(&format!("cargo xtask test {name}"), &alone, &tests));
     }
     Ok(Verdict::new(

@@ -1,6 +1,7 @@
 //! `peerglass examples`: copies the notebooks and labs (example scenarios) into a directory.
 //!
-//! They are compiled in, so every kind of installation has those of its own version.
+//! They are compiled in, so every kind of installation has those of its own version. Only this
+//! workspace's debug builds read them from the checkout, so that editing one compiles nothing.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -31,7 +32,8 @@ pub(crate) fn run(args: &ExamplesArgs, output: Output) -> Result<(), Failure> {
         if path.symlink_metadata().is_ok() {
             kept += 1;
         } else {
-            write(&path, text).while_doing(|| format!("copy {file} into {}", name(directory)))?;
+            let written = text().and_then(|text| write(&path, &text));
+            written.while_doing(|| format!("copy {file} into {}", name(directory)))?;
             copied += 1;
         }
     }
@@ -62,15 +64,27 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
     file.keep()
 }
 
-/// Pairs each path in the repository with the file's text. The build script sets `EMBEDDED` to the
-/// parent of `labs/` and `notebooks/`.
-macro_rules! embed {
+/// A path in the repository, and a function that returns the file's text.
+type File = (&'static str, fn() -> io::Result<String>);
+
+// The build script sets `EMBEDDED` to the parent of `labs/` and `notebooks/`.
+#[cfg(not(all(feature = "__examples-from-disk", debug_assertions)))]
+macro_rules! files {
     ($($path:literal,)*) => {
-        &[$(($path, include_str!(concat!("../..", env!("EMBEDDED"), $path)))),*]
+        &[$(($path, || Ok(include_str!(concat!("../..", env!("EMBEDDED"), $path)).to_owned()))),*]
     };
 }
 
-const FILES: &[(&str, &str)] = embed![
+#[cfg(all(feature = "__examples-from-disk", debug_assertions))]
+macro_rules! files {
+    ($($path:literal,)*) => {
+        &[$(($path, || {
+            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), env!("EMBEDDED"), $path))
+        })),*]
+    };
+}
+
+const FILES: &[File] = files![
     "labs/bad-day.toml",
     "labs/byzantine-leader.toml",
     "labs/can.toml",
