@@ -42,7 +42,16 @@ pub(crate) fn python_in(folder: &Path) -> PathBuf {
 /// Returns a command that runs cargo at the root, with the toolchain that runs xtask.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    at_root(Path::new(&cargo), arguments)
+    let mut command = at_root(Path::new(&cargo), arguments);
+    if cfg!(target_os = "linux") {
+        // Otherwise PyO3 links the libpython that it finds through PATH, and is compiled again
+        // whenever PATH changes. Other systems need that library, or maturin's linker flags.
+        command.envs([
+            ("PYO3_BUILD_EXTENSION_MODULE", "1"),
+            ("PYO3_NO_PYTHON", "1"),
+        ]);
+    }
+    command
 }
 
 /// Returns a command that runs git at the root.
