@@ -92,8 +92,8 @@ fn filter(selection: &Selection) -> String {
     let tier = match selection.tier {
         Tier::Default => format!("default() - {ONLY_LONG}"),
         Tier::Beds => format!("not default() | package({MOBILE})"),
-        // The pairs of networks are the only bed with two sizes.
-        Tier::Long => "default() | test(/^nat::pairs/)".to_owned(),
+        // These are the beds that have two sizes.
+        Tier::Long => "default() | test(/^nat::pairs|^lan::.*large_dht/)".to_owned(),
     };
     let Scope::Only(crates) = &selection.crates else {
         return tier;
