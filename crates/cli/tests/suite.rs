@@ -88,9 +88,7 @@ struct Peer {
 
 impl World {
     fn new(case: &Case) -> Result<Self, String> {
-        // The small size still exceeds the 16 MiB of a source's window.
-        let bytes = sized(case.bytes.min(20 << 20), case.bytes);
-        let content = noise(bytes as usize, "");
+        let content = noise(case.bytes as usize, "");
         let dag = Dag::of_reader(&mut &content[..], &ImportOptions::default()).map_err(text)?;
         let directory = tempfile::tempdir().map_err(text)?;
         let gate = Arc::new(Gate::default());

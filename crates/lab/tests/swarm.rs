@@ -310,7 +310,7 @@ fn a_member_that_is_slow_only_takes_corrupts_or_stalls_costs_the_others_little()
 #[test]
 fn the_seeder_does_not_wait_long_for_each_member_that_has_crashed() {
     let swarm = Swarm::of(30).with("1..21", 6.0, "kind = 'crash'");
-    let runs = Vec::from_iter((0..sized(1, 10)).map(|seed| swarm.run(seed)));
+    let runs = Vec::from_iter((0..sized(3, 10)).map(|seed| swarm.run(seed)));
     let mean = runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64;
     assert!(runs.iter().all(|it| it.whole == 10), "{runs:?}");
     assert!(mean < 2.6, "{runs:?}");
