@@ -94,14 +94,14 @@ fn a_download_whose_part_was_damaged_is_completed_by_the_same_command() {
         |part| fs::remove_file(part).unwrap(),
     ];
     for damage in damages {
-        let running = there.start(&command);
+        // Without a limit, it might finish before it is killed.
+        let running = there.start(&[&command[..], &["--down", "2M"]].concat());
         until("some blocks are there", || {
-            there.has("file") || on_disk(&part) > sized(4, 6) * MIB as u64
+            on_disk(&part) > sized(4, 6) * MIB as u64
         });
         running.kill();
-        if part.exists() {
-            damage(&part);
-        }
+        assert!(part.exists());
+        damage(&part);
         there.run(&command).fine();
         assert!(there.read("file") == content);
         fs::remove_file(there.path("file")).unwrap();

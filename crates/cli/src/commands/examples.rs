@@ -65,24 +65,29 @@ fn write(path: &Path, text: &str) -> io::Result<()> {
 }
 
 /// A path in the repository, and a function that returns the file's text.
-type File = (&'static str, fn() -> io::Result<String>);
+pub(super) type File = (&'static str, fn() -> io::Result<String>);
 
 // The build script sets `EMBEDDED` to the parent of `labs/` and `notebooks/`.
 #[cfg(not(all(feature = "__examples-from-disk", debug_assertions)))]
-macro_rules! files {
-    ($($path:literal,)*) => {
-        &[$(($path, || Ok(include_str!(concat!("../..", env!("EMBEDDED"), $path)).to_owned()))),*]
+macro_rules! text {
+    ($path:literal) => {
+        Ok(include_str!(concat!("../..", env!("EMBEDDED"), $path)).to_owned())
     };
 }
 
 #[cfg(all(feature = "__examples-from-disk", debug_assertions))]
-macro_rules! files {
-    ($($path:literal,)*) => {
-        &[$(($path, || {
-            std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), env!("EMBEDDED"), $path))
-        })),*]
+macro_rules! text {
+    ($path:literal) => {
+        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), env!("EMBEDDED"), $path))
     };
 }
+
+macro_rules! files {
+    ($($path:literal,)*) => { &[$(($path, || text!($path))),*] };
+}
+
+/// The lab that the demo simulates.
+pub(super) const FIRST_LOOK: File = ("labs/first-look.toml", || text!("labs/first-look.toml"));
 
 const FILES: &[File] = files![
     "labs/bad-day.toml",

@@ -18,19 +18,12 @@ use peerglass_trace::Capture;
 use serde::Serialize;
 
 use crate::args::DemoArgs;
-use crate::commands::sim;
+use crate::commands::{examples, sim};
 use crate::destination::is_in;
 use crate::failure::{Code, Failure, While};
 use crate::hint::Hint;
 use crate::output::{Output, name};
 use crate::signals::{self, Interruption};
-
-/// The scenario that is simulated. The build script sets `EMBEDDED` to the parent of `labs/`.
-const SCENARIO: &str = include_str!(concat!(
-    "../../..",
-    env!("EMBEDDED"),
-    "labs/first-look.toml"
-));
 
 /// The archive that is shared when no file is given.
 const ARCHIVE: &str = "peerglass.tar";
@@ -163,12 +156,10 @@ async fn simulation(
 }
 
 fn simulate(file: &Path, peers: u32, dir: &Path, output: Output) -> Result<Outcome, Failure> {
-    let scenario = Scenario::parse_elsewhere(SCENARIO, "labs/first-look.toml".as_ref())
-        .blaming_input(|| "use the demo's scenario".to_owned())?;
     let name = file
         .file_name()
         .map_or_else(|| "the file".into(), |name| name.to_string_lossy());
-    let mut scenario = scenario.with_content(&name, file).with_peers(peers);
+    let mut scenario = scenario()?.with_content(&name, file).with_peers(peers);
     extend(&mut scenario, file::size(file)?);
     let options = Options {
         capture: Some(Capture::Summary),
@@ -182,6 +173,14 @@ fn simulate(file: &Path, peers: u32, dir: &Path, output: Output) -> Result<Outco
         &peerglass_runs::Window::default(),
         output,
     )
+}
+
+/// Returns the scenario that is simulated.
+fn scenario() -> Result<Scenario, Failure> {
+    let (path, text) = examples::FIRST_LOOK;
+    let text = text().while_doing(|| format!("read {path}"))?;
+    Scenario::parse_elsewhere(&text, path.as_ref())
+        .blaming_input(|| "use the demo's scenario".to_owned())
 }
 
 /// Makes the run long enough for every download of `bytes`. It allows twice the time that the
@@ -214,7 +213,7 @@ mod tests {
     #[test]
     fn every_fetcher_that_stays_up_finishes_whatever_the_size() {
         for mebibytes in test_support::sized(vec![150], vec![1, 42, 2000]) {
-            let scenario = Scenario::parse_elsewhere(SCENARIO, "demo.toml".as_ref()).unwrap();
+            let scenario = scenario().unwrap();
             let mut scenario = scenario.with_peers(test_support::sized(200, 1000));
             scenario.content[0].size = Some(peerglass_lab::units::Size(mebibytes << 20));
             extend(&mut scenario, mebibytes << 20);
