@@ -61,7 +61,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     if !selection.python.is_empty() {
         report.phase("Python tests", || python::tests(&selection));
     }
-    if selection.is_unfiltered() {
+    if selection.seed_offset == 0 {
         report.phase("seeds that once failed", || regressions::run(&selection));
     }
     report.finish()

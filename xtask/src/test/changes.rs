@@ -223,7 +223,9 @@ fn uses(source: &str, file: &str) -> bool {
         let mut words = line.split_whitespace();
         matches!(words.next(), Some("from" | "import")) && words.next() == Some(name)
     };
-    source.lines().any(imports) || source.contains(&format!("with_name(\"{name}.py\")"))
+    let runs = || source.contains(&format!("with_name(\"{name}.py\")"));
+    // The first test spares most files the slow reading of their lines.
+    source.contains(name) && (source.lines().any(imports) || runs())
 }
 
 /// Returns `guide` for `python/tests/guide.py`, and `None` for files in other folders.

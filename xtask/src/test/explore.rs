@@ -78,9 +78,8 @@ fn rounds(selection: &mut Selection, end: Instant) -> Result<Tally, Failure> {
             break;
         }
     }
-    let file = regressions::FILE;
-    let advice = |command| format!("kept in {file}; to repeat: {command}");
-    total.advice.extend(commands.into_values().map(advice));
+    let advice = commands.values().map(|it| regressions::advice(it));
+    total.advice.extend(advice);
     Ok(total)
 }
 

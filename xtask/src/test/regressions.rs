@@ -20,6 +20,11 @@ pub(super) fn keep(test: &Test, selection: &Selection) -> Result<String, Failure
     Ok(format!("cargo xtask test {line}"))
 }
 
+/// Tells where the seed of a failed `command` is kept.
+pub(super) fn advice(command: &str) -> String {
+    format!("{FILE} has this seed and the test's name; to repeat: {command}")
+}
+
 /// Runs the lines whose tests are part of `selection`.
 pub(super) fn run(selection: &Selection) -> Result<Tally, Failure> {
     let mut total = Tally::default();
@@ -31,7 +36,7 @@ pub(super) fn run(selection: &Selection) -> Result<Tally, Failure> {
         if tally.failed > 0 {
             tally
                 .advice
-                .push(format!("to repeat: cargo xtask test {line}"));
+                .push(advice(&format!("cargo xtask test {line}")));
         } else if tally.passed + tally.skipped == 0 {
             tally.fail(format!(
                 "`{line}` in {FILE} selects no test: correct the name"
@@ -66,9 +71,11 @@ fn lines() -> Result<Vec<(String, Selection)>, Failure> {
 }
 
 fn is_part(kept: &Selection, whole: &Selection) -> bool {
+    let mut names = kept.keyword.iter().chain(&kept.wanted);
     kept.tier == whole.tier
         && whole.crates.covers(&kept.crates)
         && whole.python.covers(&kept.python)
+        && (whole.keyword.as_ref()).is_none_or(|text| names.any(|it| it.contains(text)))
 }
 
 fn line(test: &Test, selection: &Selection) -> Result<String, Failure> {
@@ -126,5 +133,22 @@ mod tests {
         let wholes = ["", TEST, "python/tests/test_run.py", "kad"];
         let runs = wholes.map(|it| is_part(&kept, &parse(it).unwrap()));
         assert_eq!(runs, [true, true, false, false]);
+    }
+
+    #[test]
+    fn a_kept_failure_runs_when_its_test_is_named() {
+        for (line, whole, runs) in [
+            ("kad -k a::bucket", "kad -k bucket", true),
+            ("kad -k a::bucket", "-k bucket", true),
+            ("kad -k a::bucket", "kad -k lookup", false),
+            ("FILE::test_a[7]", "FILE -k test_a", true),
+            ("FILE::test_a[7]", "FILE -k test_b", false),
+            ("FILE::test_a[7]", "FILE::test_a", true),
+            ("FILE::test_a[7]", "FILE::test_b", false),
+        ] {
+            let [kept, selection] =
+                [line, whole].map(|it| parse(&it.replace("FILE", TEST)).unwrap());
+            assert_eq!(is_part(&kept, &selection), runs, "{line} in {whole}");
+        }
     }
 }

@@ -56,7 +56,9 @@ impl Report {
         println!("{}", self.total);
         match self.total.failed {
             0 if self.total == Tally::default() => Err(
-                "this tier has no such tests: check the names, or add --long or --beds".to_owned(),
+                "no test is selected: check the names and the text after -k. A slow test of a \
+                 crate needs --long or --beds"
+                    .to_owned(),
             ),
             0 => Ok(()),
             _ => Err("not every test passed".to_owned()),

@@ -1,6 +1,8 @@
 //! The selection of tests by the arguments of `cargo xtask test` and `cargo xtask explore`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::path::Path;
 
 use super::changes;
 use super::members::{EXTENSION, Member, members};
@@ -79,11 +81,12 @@ impl Selection {
                         "there is no flag `{flag}`: `cargo xtask` lists them"
                     ));
                 }
-                name => selection.add_name(name, &members)?,
+                name => selection.add_name(name, Path::new("."), &members)?,
             }
         }
         if is_changed {
             changes::select(&mut selection, &members)?;
+            print!("{selection}");
         } else if selection.is_empty() {
             selection.add_all();
         }
@@ -110,21 +113,24 @@ impl Selection {
         variables
     }
 
-    pub(super) fn add_name(&mut self, name: &str, members: &[Member]) -> Result<(), Failure> {
-        let name = name.trim_start_matches("./").trim_end_matches('/');
-        let is_named = |it: &&Member| it.name == name || it.folder.ends_with(name);
-        match members.iter().find(is_named) {
-            Some(member) => self.add_package(&member.name),
-            None if name == "python" => self.add_package(EXTENSION),
-            None if is_python_test(name) => self.add_whole(name),
-            None => {
-                return Err(format!(
-                    "`{name}` selects no tests: give a crate such as `kad`, `python`, a file such \
-                     as python/tests/test_net.py, or -k and a part of a test's name"
-                ));
+    /// Adds a crate, `python` or a test file. A path starts at the root or in the folder `here`.
+    fn add_name(&mut self, name: &str, here: &Path, members: &[Member]) -> Result<(), Failure> {
+        let typed = name.trim_start_matches("./").trim_end_matches('/');
+        let resolved = from_root(name, here);
+        for name in [Some(typed), resolved.as_deref()].into_iter().flatten() {
+            let is_named = |it: &&Member| it.name == name || it.folder.ends_with(name);
+            match members.iter().find(is_named).filter(|_| !name.is_empty()) {
+                Some(member) => self.add_package(&member.name),
+                None if ["python", "python/tests"].contains(&name) => self.add_package(EXTENSION),
+                None if is_python_test(name) => self.add_whole(name),
+                None => continue,
             }
+            return Ok(());
         }
-        Ok(())
+        Err(format!(
+            "`{name}` is no crate and no Python test file: give a name such as `kad`, `python` or \
+             python/tests/test_net.py. For the tests of another file, edit it and give --changed"
+        ))
     }
 
     pub(super) fn add_package(&mut self, name: &str) {
@@ -152,6 +158,29 @@ impl Selection {
     }
 }
 
+/// Lists what is selected, a line for each kind.
+impl fmt::Display for Selection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let partly = self.functions.keys().filter(|it| !self.crates.contains(it));
+        let partly = Scope::Only(partly.cloned().collect());
+        for (kind, scope) in [
+            ("crates", &self.crates),
+            ("some tests of", &partly),
+            ("Python tests", &self.python),
+        ] {
+            match scope {
+                Scope::All => writeln!(f, "selected {kind}: all")?,
+                Scope::Only(names) if names.is_empty() => {}
+                Scope::Only(names) => {
+                    let names = Vec::from_iter(names.iter().map(String::as_str));
+                    writeln!(f, "selected {kind}: {}", names.join(", "))?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
 impl Default for Scope {
     fn default() -> Self {
         Self::Only(BTreeSet::new())
@@ -171,7 +200,8 @@ impl Scope {
     pub(super) fn covers(&self, other: &Self) -> bool {
         match other {
             Self::All => *self == Self::All,
-            Self::Only(names) => names.iter().all(|it| self.contains(file_of(it))),
+            Self::Only(names) => (names.iter())
+                .all(|it| self.contains(file_of(it)) || self.contains(function_of(it))),
         }
     }
 
@@ -198,6 +228,18 @@ pub(super) fn is_python_test(name: &str) -> bool {
         && tools::root().join(file).is_file()
 }
 
+/// Returns the path `name`, which starts in the folder `here`, as a path from the root.
+fn from_root(name: &str, here: &Path) -> Option<String> {
+    let (file, test) = name.split_at(file_of(name).len());
+    let file = here.join(file).canonicalize().ok()?;
+    let file = file.strip_prefix(tools::root().canonicalize().ok()?).ok()?;
+    Some(file.to_str()?.replace('\\', "/") + test)
+}
+
+fn function_of(test: &str) -> &str {
+    test.split_once('[').map_or(test, |(function, _)| function)
+}
+
 fn file_of(test: &str) -> &str {
     test.split_once("::").map_or(test, |(file, _)| file)
 }
@@ -218,6 +260,25 @@ pub(super) mod tests {
 
     fn parse(line: &str) -> Result<(Tier, Scope, Scope), Failure> {
         selection(line).map(|it| (it.tier, it.crates, it.python))
+    }
+
+    #[test]
+    fn a_path_may_start_in_the_current_folder() {
+        let members = members().unwrap();
+        let found = |here: &str, name: &str| {
+            let mut selection = Selection::default();
+            let added = selection.add_name(name, &tools::root().join(here), &members);
+            added.map(|()| selection.to_string())
+        };
+        let file = Ok(format!("selected Python tests: {TEST}::test_a\n"));
+        let absolute = format!("{}/{TEST}::test_a", tools::root().display());
+        assert_eq!(found("python/tests", "test_net.py::test_a"), file);
+        assert_eq!(found("crates", &format!("../{TEST}::test_a")), file);
+        assert_eq!(found("crates", &absolute), file);
+        let kad = Ok("selected crates: peerglass-kad\n".to_owned());
+        assert_eq!(found("crates/kad", "."), kad);
+        assert_eq!(found("python", "kad"), kad);
+        assert!(found("", ".").is_err() && found("", "viewer").is_err());
     }
 
     #[test]
