@@ -22,7 +22,7 @@ pub(super) fn keep(test: &Test, selection: &Selection) -> Result<String, Failure
 
 /// Tells where the seed of a failed `command` is kept.
 pub(super) fn advice(command: &str) -> String {
-    format!("{FILE} has this seed and the test's name; to repeat: {command}")
+    format!("kept in {FILE}, where a renamed test needs its new name; to repeat: {command}")
 }
 
 /// Runs the lines whose tests are part of `selection`.
