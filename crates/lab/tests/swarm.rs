@@ -211,6 +211,19 @@ fn the_last_receiver_finishes_near_the_bound_with_few_duplicates() {
     }
 }
 
+/// If the first receiver finished together with the latecomers, the mean would be 1.52.
+#[test]
+fn an_early_receiver_gets_its_last_blocks_before_the_latecomers_in_long_tier() {
+    let swarm = Swarm {
+        round_trip_ms: 50.0,
+        seconds_apart: 1.0,
+        ..Swarm::of(12)
+    };
+    let runs = Vec::from_iter((0..20).map(|seed| swarm.run(seed)));
+    let mean = runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64;
+    assert!(mean < 1.5, "{runs:?}");
+}
+
 #[test]
 fn a_swarm_that_starts_over_a_long_time_ends_soon_after_its_last_start() {
     let receivers = sized(12, 30);

@@ -18,6 +18,8 @@ const MAX_COUNTED: usize = 4096;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Offers {
     members: BTreeMap<Peer, Member>,
+    /// When the newest member joined.
+    last_join: Time,
     /// The members that can be offered a block.
     waiting: BTreeSet<Peer>,
     /// The offers that have neither ended nor timed out, by sequence number.
@@ -44,6 +46,7 @@ pub(super) struct Member {
     overdue: usize,
     /// The sequence number of the latest offer to this member.
     last_offer: u64,
+    joined: Time,
     /// The time of the member's latest offer, or of joining.
     served: Time,
     /// The time to upload 1 MiB, as reported by the member.
@@ -74,10 +77,14 @@ struct Offer {
 
 impl Offers {
     pub(super) fn join(&mut self, peer: Peer, now: Time, tie_breaker: u64) {
-        (self.members.entry(peer)).or_insert_with(|| Member {
-            served: now,
-            tie_breaker,
-            ..Member::default()
+        self.members.entry(peer).or_insert_with(|| {
+            self.last_join = now;
+            Member {
+                joined: now,
+                served: now,
+                tie_breaker,
+                ..Member::default()
+            }
         });
     }
 
@@ -104,6 +111,11 @@ impl Offers {
     /// Returns how many offers were made since the latest to `member`, and at least 1.
     pub(super) fn offers_since(&self, member: &Member) -> u64 {
         1 + self.issued - member.last_offer
+    }
+
+    /// Returns whether another member has joined several uploads later than `member`.
+    pub(super) fn is_early(&self, member: &Member) -> bool {
+        member.joined + 2 * self.uplink.timeout < self.last_join
     }
 
     /// Returns whether `member` can be passed over without starving it.

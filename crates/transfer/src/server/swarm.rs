@@ -35,6 +35,8 @@ use crate::{Block, Config, Presence, Timer, Transfer, Want, WantKind};
 const BLOCKS_PER_SLOT: usize = 32;
 /// A block that most members want goes to fast members until it was uploaded this many times.
 const FIRST_UPLOADS: u32 = 3;
+/// An early member that wants at most this many blocks no longer yields to latecomers.
+const LAST_BLOCKS: usize = 4;
 
 impl Server {
     /// Returns our estimated time to upload 1 MiB to a member, if known.
@@ -106,8 +108,8 @@ impl Server {
         }
     }
 
-    /// Returns the member that gets the next offer: the one that has waited longest, weighted by
-    /// the number of blocks that it lacks, so that latecomers catch up. A member comes last if
+    /// Returns the member that gets the next offer: the one that has waited longest, by its
+    /// [weight](Self::weight). A member comes last if
     ///
     /// - it is slow to upload, while we have a rare block (see `is_rare`);
     /// - it has an offer already;
@@ -121,7 +123,7 @@ impl Server {
                 self.offers.is_slow(member) && *has_rare,
                 member.has_offers(),
                 member.upload_time.is_none() && offers_waited < members && *has_rare,
-                Reverse(offers_waited * self.wantlist_len(*peer) as u64),
+                Reverse(offers_waited * self.weight(*peer, member, config) as u64),
                 member.tie_breaker,
             )
         };
@@ -133,6 +135,16 @@ impl Server {
             })
             .min_by_key(rank)
             .map(|(peer, _)| peer)
+    }
+
+    /// Returns the number of blocks that `peer` wants, so that latecomers catch up. An early member
+    /// would then finish only when they do, so its last blocks count as a full wantlist. Any member
+    /// can send one of those, so a false claim to be finishing gains nothing.
+    fn weight(&self, peer: Peer, member: &Member, config: &Config) -> usize {
+        match self.wantlist_len(peer) {
+            ..=LAST_BLOCKS if self.offers.is_early(member) => config.wantlist,
+            wants => wants,
+        }
     }
 
     /// Returns the blocks that `peer` may be offered. A fast member (over twice as fast as this
