@@ -8,6 +8,7 @@ import json
 import math
 import random
 import re
+import shutil
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -507,3 +508,19 @@ def test_peers_on_a_radio_are_drawn_and_clicked_where_they_have_moved(
         assert "Peer p2" in page.text(".side")
         places.append((x, y))
     assert math.dist(*places) > 0.05
+
+
+def test_a_new_module_runs_before_its_importer_without_a_build(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    viewer = shutil.copytree(ROOT / "viewer", tmp_path / "viewer")
+    monkeypatch.setenv("PEERGLASS_VIEWER", str(viewer))
+    (viewer / "extra.js").write_text("export const EXTRA = 1;\n", "utf-8")
+    importer = 'import { EXTRA } from "./extra.js";\nconst TWICE = 2 * EXTRA;\n'
+    (viewer / "ring.js").write_text(importer, "utf-8")
+    replay = pg.Scenario(peers=2, duration="20 s").simulate().replay()
+    page = replay.save(tmp_path / "page.html").read_text("utf-8")
+    assert page.count("\nconst EXTRA = 1;\nconst TWICE = 2 * EXTRA;\n") == 1
+    (viewer / "extra.js").unlink()
+    with pytest.raises(OSError, match=r"extra\.js.*correct the import"):
+        replay.save(tmp_path / "page.html")

@@ -4,6 +4,7 @@
 //! no HTTP requests and cannot import them, so the modules are joined into one block without their
 //! `import` lines and `export` keywords. `docs/replay.md` describes the player.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use peerglass_core::internal::escape;
@@ -20,7 +21,7 @@ impl Replay {
     ///
     /// # Errors
     ///
-    /// Returns the error of `out`.
+    /// Returns the error of `out`, or of reading the player's files in development.
     pub fn write_html(&self, out: &mut dyn Write) -> io::Result<()> {
         let title = escape::markup(&self.title);
         let document = escape_for_script(&self.to_json());
@@ -57,18 +58,29 @@ pub fn player_source() -> String {
     join_modules().unwrap_or_else(|why| format!("throw new Error({});\n", literal(why.to_string())))
 }
 
-/// Fails only if the player's files are read from disk.
 fn join_modules() -> io::Result<String> {
-    let style = literal(viewer::read(viewer::STYLES)?.concat());
-    let modules = viewer::read(viewer::MODULES)?;
+    let style = literal(viewer::read("style.css")? + &viewer::read("live.css")?);
     // In a block of strict code, two modules that declare the same name are a syntax error.
     let mut source = format!("(() => {{ \"use strict\"; {{\nconst STYLE = {style};\n");
-    let lines = modules.iter().flat_map(|module| module.lines());
-    for line in lines.filter(|line| !line.starts_with("import ")) {
+    append_module("player.js", &mut BTreeSet::new(), &mut source)?;
+    Ok(source + "} })();\n")
+}
+
+/// Appends a module after those that it imports, which is the order in which a browser runs them.
+fn append_module(name: &str, seen: &mut BTreeSet<String>, source: &mut String) -> io::Result<()> {
+    if !seen.insert(name.to_owned()) {
+        return Ok(());
+    }
+    let text = viewer::read(name)?;
+    let (imports, code): (Vec<_>, Vec<_>) = text.lines().partition(|it| it.starts_with("import "));
+    for path in imports.iter().filter_map(|it| it.split(['"', '\'']).nth(1)) {
+        append_module(path.trim_start_matches("./"), seen, source)?;
+    }
+    for line in code {
         source.push_str(line.strip_prefix("export ").unwrap_or(line));
         source.push('\n');
     }
-    Ok(source + "} })();\n")
+    Ok(())
 }
 
 /// Returns `text` as a JavaScript string.
