@@ -26,6 +26,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
     parser.add_argument("--extension", type=Path, metavar="LIBRARY")
     options, arguments = parser.parse_known_args()
+    if os.pathsep in str(LAYOUT):
+        sys.exit(f"error: PYTHONPATH cannot name {LAYOUT}: rename the folder with `{os.pathsep}`")
     try:
         lay_out(options.extension or installed_extension())
     except OSError as error:
@@ -59,7 +61,7 @@ def installed_extension() -> Path:
 def lay_out(library: Path) -> None:
     """Updates the layout in place, because another run may be using it."""
     python = ROOT / "python"
-    files = [python / "_peerglass_command.py", *filter(Path.is_file, below(python / "peerglass"))]
+    files = [python / "_peerglass_command.py", *filter(is_source, below(python / "peerglass"))]
     sources = {file.relative_to(python): file for file in files} | {EXTENSION: library}
     folders = {folder for name in sources for folder in name.parents}
     for path in below(LAYOUT):
@@ -71,6 +73,11 @@ def lay_out(library: Path) -> None:
     for name, source in sources.items():
         if not (copy := LAYOUT / name).exists() or stamp(copy) != stamp(source):
             replace(copy, source)
+
+
+def is_source(path: Path) -> bool:
+    """An editable install's extension would be imported instead of the chosen one."""
+    return path.is_file() and path.suffix not in (".so", ".pyd")
 
 
 def below(folder: Path) -> list[Path]:

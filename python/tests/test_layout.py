@@ -61,6 +61,17 @@ def test_what_is_gone_is_deleted() -> None:
     assert not list(PACKAGE.glob("gone*"))
 
 
+def test_an_extension_that_an_editable_install_has_left_is_not_copied() -> None:
+    Path("python/peerglass/_native.cpython-311-x86_64-linux-gnu.so").write_text("old")
+    python(*BUILT)
+    assert [it.read_text() for it in PACKAGE.glob("_native*")] == ["built"]
+
+
+def test_a_folder_that_pythonpath_cannot_name_is_refused() -> None:
+    refused = python(*BUILT, code=1, CARGO_TARGET_DIR=f"a{os.pathsep}b")
+    assert f"rename the folder with `{os.pathsep}`" in refused.stderr
+
+
 def test_pytest_gets_the_viewer_and_decides_the_exit_code() -> None:
     Path("pytest.py").write_text("import os; print(os.environ['PEERGLASS_VIEWER']); os.sys.exit(5)")
     assert python(*BUILT, code=5).stdout == f"{Path('viewer').resolve()}\n"
