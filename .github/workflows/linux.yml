@@ -35,6 +35,6 @@ jobs:
           git config --global --add safe.directory "$PWD"
           apt-get update
           apt-get install --yes python3-dev python3-pip python3-venv
-          rustup component add clippy llvm-tools rustfmt
+          rustup component add clippy rustfmt
           rustup target add wasm32-unknown-unknown
       - run: cargo xtask ${{ inputs.task }}

@@ -1,31 +1,19 @@
 //! `cargo xtask coverage`: the line coverage of each crate up to the lab.
 //!
-//! cargo-llvm-cov measures it. The tools that read its counts, `llvm-cov` and `llvm-profdata`, come
-//! from rustup (`llvm-tools`) or from the system.
+//! cargo-llvm-cov measures it, with the `llvm-tools` of rustup.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde::Deserialize;
 
 use crate::check::layers;
-use crate::test::members::MOBILE;
+use crate::subcommands::LLVM_COV;
+use crate::test;
 use crate::tools::{self, Failure};
-use crate::{subcommands, test};
 
 /// The minimum line coverage of each crate, in percent.
 const LEAST: f64 = 95.0;
-
-/// The mobile tests load a shared library that only `cargo xtask test` builds.
-const TESTS: [&str; 5] = [
-    "--workspace",
-    "--exclude",
-    MOBILE,
-    "--no-report",
-    "--no-fail-fast",
-];
 
 /// The JSON report of cargo-llvm-cov.
 #[derive(Deserialize)]
@@ -70,24 +58,11 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
             "`{unknown}` is not understood; it goes: cargo xtask coverage"
         ));
     }
-    let tool = subcommands::LLVM_COV.command()?.get_program().to_owned();
-    let readers = readers()?;
-    prepare()?;
-    let command = |arguments: &[&str]| {
-        let mut command = Command::new(&tool);
-        command.arg("llvm-cov").args(arguments);
-        command.current_dir(tools::root()).envs(readers.clone());
-        command
-    };
+    let llvm_cov = |arguments: &[&str]| tools::quiet(LLVM_COV.command()?.args(arguments));
     // Programs and counts of an earlier run would be added to those of this one.
-    tools::quiet(&mut command(&["clean", "--workspace"]))?;
-    let mut tests = command(&TESTS);
-    // The beds are not installed for this task. A skip can only lower the coverage.
-    tests.env_remove("CI").env("PROPTEST_RNG_SEED", "1");
-    if !tools::stream(&mut tests, |_| ())? {
-        return Err("tests failed: see above".to_owned());
-    }
-    let report = tools::quiet(&mut command(&["report", "--json", "--summary-only"]))?;
+    llvm_cov(&["clean", "--workspace"])?;
+    test::run_instrumented()?;
+    let report = llvm_cov(&["report", "--json", "--summary-only"])?;
     let by_crate = by_crate(&report)?;
     for (name, lines) in &by_crate {
         println!(
@@ -104,18 +79,9 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
             "tests run less than {LEAST} % of the lines of {}; which ones, says\n  {} llvm-cov report \
              --show-missing-lines",
             below.join(", "),
-            tool.display()
+            LLVM_COV.program()?.display()
         )),
     }
-}
-
-/// Provides what the tests otherwise get from `cargo xtask test`.
-fn prepare() -> Result<(), Failure> {
-    test::programs::set_up();
-    test::readers::set_up();
-    // `test_support::outside` writes here, but Cargo creates it in cargo-llvm-cov's target folder.
-    let tmp = tools::target_dir().join("tmp");
-    fs::create_dir_all(&tmp).map_err(|why| format!("cannot create {}: {why}", tmp.display()))
 }
 
 /// Returns the crates to measure: those up to the lab that exist.
@@ -148,50 +114,9 @@ fn crate_of(file: &Path) -> Option<String> {
     (parts.next()? == "src").then(|| name.to_string_lossy().into_owned())
 }
 
-/// The oldest LLVM that is known to read the current compiler's coverage data.
-const OLDEST_READER: u32 = 19;
-
-/// Returns the environment variables that point cargo-llvm-cov to the LLVM tools. Returns none if
-/// it finds them itself.
-fn readers() -> Result<Vec<(&'static str, String)>, Failure> {
-    let printed = tools::quiet(Command::new("rustc").args(["--version", "--verbose"]))?;
-    let field = |name: &str| printed.lines().find_map(|line| line.strip_prefix(name));
-    let sysroot = tools::quiet(Command::new("rustc").args(["--print", "sysroot"]))?;
-    let component = Path::new(sysroot.trim())
-        .join("lib/rustlib")
-        .join(field("host: ").unwrap_or_default())
-        .join("bin/llvm-cov");
-    if component.is_file() || std::env::var_os("LLVM_COV").is_some() {
-        return Ok(Vec::new());
-    }
-    let newest =
-        field("LLVM version: ").and_then(|version| version.split('.').next()?.parse().ok());
-    let newest = newest.unwrap_or(OLDEST_READER);
-    let there = (OLDEST_READER..=newest).rev().find(|version| {
-        tools::quiet(Command::new(format!("llvm-cov-{version}")).arg("--version")).is_ok()
-    });
-    let version = there.ok_or(format!(
-        "llvm-cov is not there, of LLVM {OLDEST_READER} to {newest}: `rustup component add llvm-tools`, or \
-         install it with the system's packages (llvm-{OLDEST_READER} on Debian)"
-    ))?;
-    Ok(vec![
-        ("LLVM_COV", format!("llvm-cov-{version}")),
-        ("LLVM_PROFDATA", format!("llvm-profdata-{version}")),
-    ])
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_mobile_tests_are_left_out_and_no_measured_crate_is() {
-        let excluded = TESTS
-            .array_windows()
-            .filter(|[flag, _]| *flag == "--exclude");
-        assert_eq!(Vec::from_iter(excluded.map(|[_, name]| *name)), [MOBILE]);
-        assert!(crates().all(|it| it != "mobile"));
-    }
 
     #[test]
     fn files_are_summed_up_by_their_crate_and_tests_do_not_count() {

@@ -1,7 +1,7 @@
 //! Third-party cargo subcommands, installed below the target folder when they are first needed.
 
 use std::env::consts::EXE_EXTENSION;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::tools::{self, Failure};
@@ -18,6 +18,11 @@ pub(crate) const SEMVER_CHECKS: Subcommand = Subcommand("semver-checks", "0.52.0
 impl Subcommand {
     /// Returns the equivalent of `cargo NAME` at the root.
     pub(crate) fn command(&self) -> Result<Command, Failure> {
+        Ok(tools::at_root(&self.program()?, &[self.0]))
+    }
+
+    /// Returns the path of `cargo-NAME`.
+    pub(crate) fn program(&self) -> Result<PathBuf, Failure> {
         let Self(name, version) = self;
         let package = format!("cargo-{name}");
         let folder = tools::target_dir().join(format!("tools/{name}-{version}"));
@@ -31,7 +36,7 @@ impl Subcommand {
                 compile(&package, version, &folder)?;
             }
         }
-        Ok(tools::at_root(&program, &[name]))
+        Ok(program)
     }
 }
 

@@ -9,7 +9,7 @@ mod changes;
 mod debian;
 mod determinism;
 pub(crate) mod explore;
-pub(crate) mod members;
+mod members;
 pub(crate) mod programs;
 mod python;
 pub(crate) mod readers;
@@ -21,7 +21,9 @@ mod tally;
 mod wasm;
 pub(crate) mod workspace;
 
-use crate::tools::Failure;
+use std::fs;
+
+use crate::tools::{self, Failure};
 use crate::{platforms, subcommands};
 use report::Report;
 use selection::{Scope, Selection, Tier};
@@ -67,6 +69,22 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     report.finish()
 }
 
+/// Runs the Rust tests in a separate build that counts their lines, for `cargo xtask coverage`.
+pub(crate) fn run_instrumented() -> Result<(), Failure> {
+    let selection = Selection {
+        crates: Scope::All,
+        measures_coverage: true,
+        ..Selection::default()
+    };
+    install(&selection);
+    // `test_support::outside` writes here, but Cargo creates it in the separate build's folder.
+    let tmp = tools::target_dir().join("tmp");
+    fs::create_dir_all(&tmp).map_err(|why| format!("cannot create {}: {why}", tmp.display()))?;
+    let mut report = Report::default();
+    report.phase("Rust tests", || workspace::tests(&selection));
+    report.finish()
+}
+
 /// Tests the release files instead of the working tree.
 fn journeys(arguments: &[String]) -> Result<(), Failure> {
     programs::set_up();
@@ -80,19 +98,21 @@ fn journeys(arguments: &[String]) -> Result<(), Failure> {
 /// Installs and builds in parallel, because installers mostly wait for the network.
 fn prepare(selection: &Selection) -> Result<Tally, Failure> {
     std::thread::scope(|scope| {
-        scope.spawn(|| {
-            programs::set_up();
-            readers::set_up();
-            if selection.has_rust() {
-                // The phase that runs it reports a failure.
-                subcommands::NEXTEST.command().ok();
-            }
-            if selection.tier != Tier::Default {
-                readers::set_up_beds();
-            }
-        });
+        scope.spawn(|| install(selection));
         workspace::build(selection)
     })
+}
+
+fn install(selection: &Selection) {
+    programs::set_up();
+    readers::set_up();
+    if selection.has_rust() {
+        // The phase that runs it reports a failure.
+        subcommands::NEXTEST.program().ok();
+    }
+    if selection.tier != Tier::Default {
+        readers::set_up_beds();
+    }
 }
 
 /// Runs the selected tests of both languages, once they are prepared.

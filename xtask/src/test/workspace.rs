@@ -1,13 +1,15 @@
 //! The Rust tests. cargo-nextest schedules them, and `.config/nextest.toml` assigns them to tiers.
 
 use std::ffi::OsString;
-use std::{env, fs, iter};
+use std::process::Command;
+use std::{env, fs};
 
 use super::members::MOBILE;
 use super::selection::{Scope, Selection, Tier};
 use super::tally::Tally;
+use crate::compat;
+use crate::subcommands::{LLVM_COV, NEXTEST};
 use crate::tools::{self, Failure};
-use crate::{compat, subcommands};
 
 /// The variable with the path of the last release's program.
 const RELEASED: &str = "PEERGLASS_RELEASED";
@@ -48,9 +50,9 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
     let skips = tools::target_dir().join("xtask-skips.txt");
     let blame = |why| format!("cannot access {}: {why}", skips.display());
     fs::write(&skips, "").map_err(blame)?;
-    let mut command = subcommands::NEXTEST.command()?;
+    let mut command = nextest(selection)?;
     command
-        .args(["run", "--tests", "--color=never", "--ignore-default-filter"])
+        .args(["--tests", "--color=never", "--ignore-default-filter"])
         .arg(format!("--test-threads={}", tools::parallel_tests()))
         .arg(format!("--filterset={}", filter(selection)))
         .args(packages(selection))
@@ -62,12 +64,12 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
         )
         // The seed repeats a failure, so proptest needs no files of its own.
         .env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1")
-        .env("PATH", path_with_our_python()?)
+        .env("PATH", path_with_our_tools()?)
         .env("PEERGLASS_SKIPS", &skips);
     command.arg(match selection.tier {
-        Tier::Default => "--profile=default",
+        Tier::Default if !selection.measures_coverage => "--profile=default",
         Tier::Beds => "--profile=beds",
-        Tier::Long => "--profile=long",
+        Tier::Default | Tier::Long => "--profile=long",
     });
     if selection.tier == Tier::Long
         && selection.crates.contains("peerglass")
@@ -86,11 +88,25 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
     Ok(tally)
 }
 
+/// Returns `cargo nextest run`, or its equivalent in cargo-llvm-cov.
+fn nextest(selection: &Selection) -> Result<Command, Failure> {
+    let (tool, arguments): (_, &[&str]) = match selection.measures_coverage {
+        true => (LLVM_COV, &["nextest", "--no-report"]),
+        false => (NEXTEST, &["run"]),
+    };
+    let mut command = tool.command()?;
+    // cargo-llvm-cov would ask before it lets rustup add `llvm-tools`.
+    command.args(arguments).env("CARGO_LLVM_COV_SETUP", "yes");
+    Ok(command)
+}
+
 /// Returns the selection as a filterset of nextest.
 fn filter(selection: &Selection) -> String {
-    const ONLY_LONG: &str = "test(/^last_release::|_in_long_tier$/)";
+    const QUICK_AND_SLOW: &str = "default() - test(/^last_release::/)";
     let tier = match selection.tier {
-        Tier::Default => format!("default() - {ONLY_LONG}"),
+        // As in Python, the slow tests count at their small sizes.
+        Tier::Default if selection.measures_coverage => QUICK_AND_SLOW.to_owned(),
+        Tier::Default => format!("{QUICK_AND_SLOW} - test(/_in_long_tier$/)"),
         Tier::Beds => format!("not default() | package({MOBILE})"),
         // These are the beds that have two sizes.
         Tier::Long => "default() | test(/^nat::pairs|^lan::.*large_dht/)".to_owned(),
@@ -114,10 +130,11 @@ pub(super) fn examples(selection: &Selection) -> Result<Tally, Failure> {
 }
 
 /// Tests start `python3` hundreds of times, which takes far longer through a version manager.
-fn path_with_our_python() -> Result<OsString, Failure> {
-    let ours = tools::python().with_file_name("");
+/// cargo-llvm-cov looks for nextest on the path.
+fn path_with_our_tools() -> Result<OsString, Failure> {
+    let ours = [tools::python(), NEXTEST.program()?].map(|it| it.with_file_name(""));
     let path = env::var_os("PATH");
-    let folders = iter::once(ours).chain(path.iter().flat_map(env::split_paths));
+    let folders = (ours.into_iter()).chain(path.iter().flat_map(env::split_paths));
     env::join_paths(folders).map_err(|why| format!("cannot add the target folder to PATH: {why}"))
 }
 
