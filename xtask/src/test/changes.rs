@@ -29,7 +29,8 @@ const CONFTEST: &str = "python/tests/conftest.py";
 /// The test in `cli` that compares the program's list of notebooks with the folder.
 const NOTEBOOKS_TEST: &str = "every_lab_and_notebook_is_copied";
 
-/// Adds the tests of every file that differs from the last commit, new files included.
+/// Adds the tests of every file that differs from the last commit, new files included, and prints
+/// the selection.
 pub(super) fn select(selection: &mut Selection, members: &[Member]) -> Result<(), Failure> {
     let status = ["status", "-z", "--no-renames", "--untracked-files=all"];
     let status = tools::quiet(&mut tools::git(&status))?;
@@ -40,7 +41,11 @@ pub(super) fn select(selection: &mut Selection, members: &[Member]) -> Result<()
     }
     let mut changes = Changes::new(selection, members)?;
     let mut entries = status.split('\0').filter_map(|it| it.split_at_checked(3));
-    entries.try_for_each(|(status, file)| changes.add(status, file))
+    entries.try_for_each(|(status, file)| changes.add(status, file))?;
+    // A deleted test selects nothing, but its kept seed would fail every later run.
+    regressions::lines()?;
+    print!("{selection}");
+    Ok(())
 }
 
 /// A selection that grows by the tests of each changed file.
@@ -86,6 +91,10 @@ impl<'a> Changes<'a> {
         } else if let Some(member) = owner(self.members, Path::new(file)) {
             self.add_crate(member, Path::new(file));
         } else if !is_page {
+            println!("any test may depend on {file}");
+            if status.starts_with('?') {
+                println!("if it is no part of your change, add it to .git/info/exclude");
+            }
             self.selection.add_all();
         }
         Ok(())

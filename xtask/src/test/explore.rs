@@ -52,7 +52,7 @@ fn generated(mut selection: Selection) -> Result<Selection, Failure> {
 
 fn rounds(selection: &mut Selection, end: Instant) -> Result<Tally, Failure> {
     let mut total = Tally::default();
-    let mut commands = BTreeMap::new();
+    let mut kept = BTreeMap::new();
     for round in 1.. {
         let now = UNIX_EPOCH
             .elapsed()
@@ -65,10 +65,10 @@ fn rounds(selection: &mut Selection, end: Instant) -> Result<Tally, Failure> {
         }
         for test in &tally.failed_tests {
             // One seed is enough for each test: further ones probably show the same fault.
-            if !commands.contains_key(test.function()) {
-                let command = regressions::keep(test, selection)?;
-                println!("to repeat: {command}");
-                commands.insert(test.function().to_owned(), command);
+            if !kept.contains_key(test.function()) {
+                let advice = regressions::advice(&regressions::keep(test, selection)?);
+                println!("{advice}");
+                kept.insert(test.function().to_owned(), advice);
             }
         }
         // A failure outside the tests, such as a syntax error, would recur in every round.
@@ -78,8 +78,7 @@ fn rounds(selection: &mut Selection, end: Instant) -> Result<Tally, Failure> {
             break;
         }
     }
-    let advice = commands.values().map(|it| regressions::advice(it));
-    total.advice.extend(advice);
+    total.advice.extend(kept.into_values());
     Ok(total)
 }
 

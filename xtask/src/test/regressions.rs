@@ -11,18 +11,21 @@ use crate::tools::{self, Failure};
 
 pub(super) const FILE: &str = "xtask/seeds.txt";
 
-/// Adds a failure to the file, and returns the command that repeats it.
+/// Adds a failure to the file, and returns its line.
 pub(super) fn keep(test: &Test, selection: &Selection) -> Result<String, Failure> {
     let line = line(test, selection)?;
     let text = format!("{}\n{line}\n", read()?.trim_end());
     fs::write(tools::root().join(FILE), text)
         .map_err(|why| format!("cannot add `{line}` to {FILE}: {why}"))?;
-    Ok(format!("cargo xtask test {line}"))
+    Ok(line)
 }
 
-/// Tells where the seed of a failed `command` is kept.
-pub(super) fn advice(command: &str) -> String {
-    format!("kept in {FILE}, where a renamed test needs its new name; to repeat: {command}")
+/// Tells where a failing `line` is kept, and how to repeat it.
+pub(super) fn advice(line: &str) -> String {
+    format!(
+        "kept in {FILE}, where a renamed test needs its new name; to repeat: \
+         cargo xtask test {line}"
+    )
 }
 
 /// Runs the lines whose tests are part of `selection`.
@@ -34,9 +37,7 @@ pub(super) fn run(selection: &Selection) -> Result<Tally, Failure> {
         }
         let mut tally = run_tests(&kept)?;
         if tally.failed > 0 {
-            tally
-                .advice
-                .push(advice(&format!("cargo xtask test {line}")));
+            tally.advice.push(advice(&line));
         } else if tally.passed + tally.skipped == 0 {
             tally.fail(format!(
                 "`{line}` in {FILE} selects no test: correct the name"
@@ -56,18 +57,22 @@ pub(super) fn select(selection: &mut Selection) -> Result<(), Failure> {
     Ok(())
 }
 
-fn lines() -> Result<Vec<(String, Selection)>, Failure> {
+/// Returns each line with its selection. Fails if a line's crate or file does not exist.
+pub(super) fn lines() -> Result<Vec<(String, Selection)>, Failure> {
+    lines_of(&read()?)
+}
+
+fn lines_of(text: &str) -> Result<Vec<(String, Selection)>, Failure> {
     let parsed = |line: &str| match parse(line) {
         Ok(kept) => Ok((line.to_owned(), kept)),
-        Err(why) => Err(format!("{FILE} has the line `{line}`: {why}")),
+        Err(why) => Err(format!(
+            "correct or delete the line `{line}` in {FILE}. As arguments of `cargo xtask test`, it \
+             gives: {why}"
+        )),
     };
     let is_test = |line: &&str| !line.is_empty() && !line.starts_with('#');
-    read()?
-        .lines()
-        .map(str::trim)
-        .filter(is_test)
-        .map(parsed)
-        .collect()
+    let lines = text.lines().map(str::trim);
+    lines.filter(is_test).map(parsed).collect()
 }
 
 fn is_part(kept: &Selection, whole: &Selection) -> bool {
@@ -133,6 +138,13 @@ mod tests {
         let wholes = ["", TEST, "python/tests/test_run.py", "kad"];
         let runs = wholes.map(|it| is_part(&kept, &parse(it).unwrap()));
         assert_eq!(runs, [true, true, false, false]);
+    }
+
+    #[test]
+    fn a_line_of_a_deleted_file_is_refused_with_its_own_remedy() {
+        let line = "python/tests/test_gone.py::test_a --seed 7";
+        let why = lines_of(&format!("# seeds\r\nkad --seed 1\r\n{line}")).unwrap_err();
+        assert!(why.starts_with(&format!("correct or delete the line `{line}` in {FILE}")));
     }
 
     #[test]

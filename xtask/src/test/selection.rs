@@ -86,7 +86,6 @@ impl Selection {
         }
         if is_changed {
             changes::select(&mut selection, &members)?;
-            print!("{selection}");
         } else if selection.is_empty() {
             selection.add_all();
         }

@@ -114,8 +114,11 @@ impl Tally {
     /// Parses a line of pytest: the last, `1 failed, 12 passed, 2 skipped in 3.21s`, counts.
     pub(crate) fn read_pytest(&mut self, line: &str) {
         if let Some(failure) = line.strip_prefix("FAILED ").or(line.strip_prefix("ERROR ")) {
-            self.failures.push(failure.to_owned());
-            self.failed_tests.extend(pytest_failure(failure));
+            let test = pytest_failure(failure);
+            // pytest cuts the message at the width of a terminal, which can leave two letters.
+            let name = test.as_ref().filter(|_| failure.ends_with("..."));
+            (self.failures).push(name.map_or_else(|| failure.to_owned(), Test::to_string));
+            self.failed_tests.extend(test);
         } else if let Some((test, time)) = pytest_duration(line) {
             *self.times.entry(test).or_default() += time;
         } else if let Some((counts, _)) = line.rsplit_once(" in ") {
@@ -362,6 +365,14 @@ mod tests {
         tally.read_pytest("ERROR b.py - SyntaxError");
         let names = Vec::from_iter(tally.failed_tests.iter().map(Test::to_string));
         assert_eq!(names, ["kad a::b", "a.py::test[1 - 2]", "a.py::other"]);
+    }
+
+    #[test]
+    fn a_message_that_pytest_has_cut_is_left_out() {
+        let mut tally = Tally::default();
+        tally.read_pytest("FAILED a.py::cut - as...");
+        tally.read_pytest("FAILED a.py::whole - assert 0");
+        assert_eq!(tally.failures, ["a.py::cut", "a.py::whole - assert 0"]);
     }
 
     #[test]

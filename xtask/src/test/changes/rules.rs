@@ -36,6 +36,7 @@ const NETWORKS: &[Tests] = &[
 #[rustfmt::skip]
 pub(super) const RULES: &[(&str, &[Tests])] = &[
     (".ci/", &[]),
+    (".gitattributes", &[]),
     (".github/", &[Crate("xtask")]),
     (".gitignore", &[]),
     ("LICENSE-", &[]),
@@ -87,8 +88,9 @@ pub(super) const RULES: &[(&str, &[Tests])] = &[
     ("viewer/README.md", &[]),
     ("viewer/lint/", &[]),
     ("viewer/", &[
-        Rust("crates/trace/src/replay/html.rs"), Using("browser"), Reading("import Browser"),
-        Reading("player_page"), Reading("widget"), Reading("Peerglass.mount"),
+        Rust("crates/trace/src/replay/html.rs"), Rust("crates/trace/src/replay/viewer.rs"),
+        Using("browser"), Reading("import Browser"), Reading("player_page"), Reading("widget"),
+        Reading("Peerglass.mount"),
     ]),
     ("xtask/bench/", &[Reading("\"xtask/bench/")]),
     ("xtask/manual/", &[Reading("\"xtask/manual/")]),
