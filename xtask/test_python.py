@@ -27,7 +27,10 @@ def main() -> int:
     parser.add_argument("--extension", type=Path, metavar="LIBRARY")
     options, arguments = parser.parse_known_args()
     if os.pathsep in str(LAYOUT):
-        sys.exit(f"error: PYTHONPATH cannot name {LAYOUT}: rename the folder with `{os.pathsep}`")
+        sys.exit(
+            f"error: PYTHONPATH cannot name {LAYOUT}, because it contains `{os.pathsep}`. Rename "
+            "that folder, or set CARGO_TARGET_DIR to another."
+        )
     try:
         lay_out(options.extension or installed_extension())
     except OSError as error:

@@ -69,7 +69,7 @@ def test_an_extension_that_an_editable_install_has_left_is_not_copied() -> None:
 
 def test_a_folder_that_pythonpath_cannot_name_is_refused() -> None:
     refused = python(*BUILT, code=1, CARGO_TARGET_DIR=f"a{os.pathsep}b")
-    assert f"rename the folder with `{os.pathsep}`" in refused.stderr
+    assert f"because it contains `{os.pathsep}`" in refused.stderr
 
 
 def test_pytest_gets_the_viewer_and_decides_the_exit_code() -> None:

@@ -8,7 +8,6 @@ import json
 import math
 import random
 import re
-import shutil
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -513,14 +512,17 @@ def test_peers_on_a_radio_are_drawn_and_clicked_where_they_have_moved(
 def test_a_new_module_runs_before_its_importer_without_a_build(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    viewer = shutil.copytree(ROOT / "viewer", tmp_path / "viewer")
-    monkeypatch.setenv("PEERGLASS_VIEWER", str(viewer))
-    (viewer / "extra.js").write_text("export const EXTRA = 1;\n", "utf-8")
-    importer = 'import { EXTRA } from "./extra.js";\nconst TWICE = 2 * EXTRA;\n'
-    (viewer / "ring.js").write_text(importer, "utf-8")
+    monkeypatch.setenv("PEERGLASS_VIEWER", str(tmp_path))
+    for name, text in {
+        "player.js": 'import { EXTRA } from "./extra.js";\nconst TWICE = 2 * EXTRA;\n',
+        "extra.js": "export const EXTRA = 1;\n",
+        "style.css": "",
+        "live.css": "",
+    }.items():
+        (tmp_path / name).write_text(text, "utf-8")
     replay = pg.Scenario(peers=2, duration="20 s").simulate().replay()
     page = replay.save(tmp_path / "page.html").read_text("utf-8")
     assert page.count("\nconst EXTRA = 1;\nconst TWICE = 2 * EXTRA;\n") == 1
-    (viewer / "extra.js").unlink()
+    (tmp_path / "extra.js").unlink()
     with pytest.raises(OSError, match=r"extra\.js.*correct the import"):
         replay.save(tmp_path / "page.html")

@@ -91,10 +91,11 @@ impl<'a> Changes<'a> {
         } else if let Some(member) = owner(self.members, Path::new(file)) {
             self.add_crate(member, Path::new(file));
         } else if !is_page {
-            println!("any test may depend on {file}");
-            if status.starts_with('?') {
-                println!("if it is no part of your change, add it to .git/info/exclude");
-            }
+            let remedy = match status.starts_with('?') {
+                true => "; if it is no part of your change, add it to .gitignore",
+                false => "",
+            };
+            println!("any test may depend on {file}{remedy}");
             self.selection.add_all();
         }
         Ok(())

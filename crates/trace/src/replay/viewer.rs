@@ -118,7 +118,7 @@ mod tests {
         let folder = concat!(env!("CARGO_MANIFEST_DIR"), env!("EMBEDDED"), "viewer");
         let names = fs::read_dir(folder).unwrap();
         let names = names.map(|it| it.unwrap().file_name().into_string().unwrap());
-        let is_source = |name: &String| matches!(name.rsplit('.').next(), Some("js" | "css"));
+        let is_source = |name: &String| matches!(name.split_once('.'), Some((_, "js" | "css")));
         assert_eq!(
             BTreeSet::from_iter(FILES.iter().map(|(name, _)| (*name).to_owned())),
             BTreeSet::from_iter(names.filter(is_source))

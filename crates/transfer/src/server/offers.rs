@@ -18,7 +18,7 @@ const MAX_COUNTED: usize = 4096;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Offers {
     members: BTreeMap<Peer, Member>,
-    /// When the newest member joined.
+    /// When a member last joined or rejoined. It may have left since.
     last_join: Time,
     /// The members that can be offered a block.
     waiting: BTreeSet<Peer>,
