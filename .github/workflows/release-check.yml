@@ -12,7 +12,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [gate, rustdoc, types, beds, python-coverage, long, coverage, site, platforms]
+        part: [gate, rustdoc, types, beds, python-coverage, long-rust, long-python, coverage, site,
+          platforms]
     uses: ./.github/workflows/linux.yml
     with:
       task: release-check ${{ matrix.part }}

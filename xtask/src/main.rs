@@ -33,7 +33,7 @@ The project's own tasks. Run them from anywhere inside the repository.
       --beds     Instead, the tests with BlueZ, Tor, nginx, Kotlin, Kubo, Helia and the browser.
       --long     Adds the slowest tests and those with the last release, and uses full sizes.
       --changed  Only the tests that uncommitted changes can affect, also in dependent crates.
-      NAME       Only a crate (`kad`), `python`, or a Python test file or notebook.
+      NAME       Only a crate (`kad`), `rust`, `python`, or a Python test file or notebook.
       -k TEXT    Only the tests whose name contains TEXT.
       --seed N   Repeats the seeds of a round of `explore`.
       --no-run   Only installs and builds what the tests need.
@@ -44,7 +44,8 @@ The project's own tasks. Run them from anywhere inside the repository.
       rounds for MINUTES. A failure prints its command, and becomes a test in xtask/seeds.txt.
   cargo xtask release-check [PART…]
       Everything that a release must pass, except what has passed on this source tree. Takes hours.
-      The parts are gate, rustdoc, types, beds, python-coverage, long, coverage, site, platforms.
+      The parts are gate, rustdoc, types, beds, python-coverage, long-rust, long-python, coverage,
+      site and platforms.
   cargo xtask dist [--profile NAME] [TARGET…]
       Builds wheels, archives and checksums into target/release-files. `--help` names the targets.
   cargo xtask test --platforms [TARGET…] [-k WORDS]

@@ -20,7 +20,9 @@ const PARTS: &[Part] = &[
     ),
     ("beds", &["cargo xtask test --beds"]),
     ("python-coverage", &["cargo xtask test --python-coverage"]),
-    ("long", &["cargo xtask test --long"]),
+    // Each takes over an hour, which an interruption of the other should not cost.
+    ("long-rust", &["cargo xtask test --long rust"]),
+    ("long-python", &["cargo xtask test --long python"]),
     ("coverage", &["cargo xtask coverage"]),
     ("site", &["cargo xtask site"]),
     (
@@ -148,9 +150,8 @@ mod tests {
         let workflow = tools::root().join(".github/workflows/release-check.yml");
         let names = Vec::from_iter(PARTS.iter().map(|(name, _)| *name));
         let matrix = format!("part: [{}]", names.join(", "));
-        assert!(
-            fs::read_to_string(workflow).unwrap().contains(&matrix),
-            "{matrix}"
-        );
+        let text = fs::read_to_string(workflow).unwrap();
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(text.contains(&matrix), "{matrix}");
     }
 }

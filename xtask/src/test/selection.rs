@@ -112,7 +112,7 @@ impl Selection {
         variables
     }
 
-    /// Adds a crate, `python` or a test file. A path starts at the root or in the folder `here`.
+    /// Adds a crate, a language or a test file. A path starts at the root or in the folder `here`.
     fn add_name(&mut self, name: &str, here: &Path, members: &[Member]) -> Result<(), Failure> {
         let typed = name.trim_start_matches("./").trim_end_matches('/');
         let resolved = from_root(name, here);
@@ -121,6 +121,7 @@ impl Selection {
             match members.iter().find(is_named).filter(|_| !name.is_empty()) {
                 Some(member) => self.add_package(&member.name),
                 None if ["python", "python/tests"].contains(&name) => self.add_package(EXTENSION),
+                None if name == "rust" => self.crates = Scope::All,
                 None if is_python_test(name) => self.add_whole(name),
                 None => continue,
             }
@@ -290,6 +291,8 @@ pub(super) mod tests {
             Ok((Tier::Beds, two, only(&[])))
         );
         assert_eq!(parse("python"), Ok((Tier::Default, only(&[]), Scope::All)));
+        assert_eq!(parse("--long rust python"), parse("--long"));
+        assert_eq!(parse("rust"), Ok((Tier::Default, Scope::All, only(&[]))));
         assert_eq!(parse(TEST), Ok((Tier::Default, only(&[]), only(&[TEST]))));
         for wrong in [
             "kadd",
