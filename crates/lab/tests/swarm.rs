@@ -178,6 +178,10 @@ impl Swarm {
     }
 }
 
+fn mean_longest(runs: &[Outcome]) -> f64 {
+    runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64
+}
+
 fn throttle(mbit: f64) -> String {
     format!("kind = 'throttle'\nup = '{mbit} Mbit/s'")
 }
@@ -220,8 +224,8 @@ fn an_early_receiver_gets_its_last_blocks_before_the_latecomers_in_long_tier() {
         ..Swarm::of(12)
     };
     let runs = Vec::from_iter((0..20).map(|seed| swarm.run(seed)));
-    let mean = runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64;
-    assert!(mean < 1.5, "{runs:?}");
+    assert!(runs.iter().all(|it| it.whole == 12), "{runs:?}");
+    assert!(mean_longest(&runs) < 1.5, "{runs:?}");
 }
 
 #[test]
@@ -264,9 +268,8 @@ fn new_blocks_do_not_wait_at_newcomers_whose_uplinks_are_unknown_in_long_tier() 
     };
     let swarm = (swarm.with("1..16", -1.0, &throttle(1.0))).with("16..31", -1.0, &throttle(8.0));
     let runs = Vec::from_iter((0..sized(2, 10)).map(|seed| swarm.run(seed)));
-    let mean = runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64;
     assert!(runs.iter().all(|it| it.whole == 30), "{runs:?}");
-    assert!(mean < 1.33, "{runs:?}");
+    assert!(mean_longest(&runs) < 1.33, "{runs:?}");
 }
 
 #[test]
@@ -324,9 +327,8 @@ fn a_member_that_is_slow_only_takes_corrupts_or_stalls_costs_the_others_little()
 fn the_seeder_does_not_wait_long_for_each_member_that_has_crashed() {
     let swarm = Swarm::of(30).with("1..21", 6.0, "kind = 'crash'");
     let runs = Vec::from_iter((0..sized(3, 10)).map(|seed| swarm.run(seed)));
-    let mean = runs.iter().map(|it| it.longest).sum::<f64>() / runs.len() as f64;
     assert!(runs.iter().all(|it| it.whole == 10), "{runs:?}");
-    assert!(mean < 2.6, "{runs:?}");
+    assert!(mean_longest(&runs) < 2.6, "{runs:?}");
 }
 
 #[test]
