@@ -72,7 +72,8 @@ pub(super) const RULES: &[(&str, &[Tests])] = &[
     ("fuzz/corpus/net_payload/", &[FUZZ, NET, Reading("\"fuzz/corpus/")]),
     ("fuzz/corpus/", &[FUZZ]),
     ("labs/", &[
-        CLI, PYTHON, Crate("peerglass-catalog"), Crate("peerglass-lab"), Crate("peerglass-runner"),
+        CLI, Crate("peerglass-catalog"), Crate("peerglass-lab"), Crate("peerglass-runner"),
+        Reading("labs/"), Reading("\"labs\""),
     ]),
     ("mkdocs.yml", &[Reading("\"mkdocs.yml\"")]),
     ("notebooks/course/", &[Reading("\"notebooks/course")]),

@@ -137,6 +137,13 @@ fn a_file_selects_its_readers_in_other_crates() {
 }
 
 #[test]
+fn a_lab_selects_only_the_python_tests_that_read_labs() {
+    let selected = edited("labs/leader.toml").python;
+    assert!(selected.covers(&python(&["command", "guides", "run", "viewer"])));
+    assert!(!selected.contains("python/tests/test_net.py"));
+}
+
+#[test]
 fn a_page_selects_only_the_tests_that_read_it() {
     let history = edited("docs/history.md");
     assert!(history.crates.is_empty());
