@@ -36,5 +36,4 @@ jobs:
           apt-get update
           apt-get install --yes python3-dev python3-pip python3-venv
           rustup component add clippy rustfmt
-          rustup target add wasm32-unknown-unknown
       - run: cargo xtask ${{ inputs.task }}

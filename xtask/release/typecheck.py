@@ -1,4 +1,4 @@
-"""`cargo xtask check platforms`: type-checks the workspace for Windows and macOS.
+"""`cargo xtask check platforms`: type-checks the workspace for Windows, macOS and WebAssembly.
 
 Build scripts compile C, which needs each system's headers. A type check never reads the result, so
 scripts that write empty files replace the C compiler and the archiver.
@@ -16,9 +16,13 @@ while [ $# -gt 0 ]; do
     shift
 done"""
 ARCHIVER = """echo '!<arch>' >"$2" """
+# These cover the libraries of a release. Native builds start with `xtask`.
+PRODUCTS = ["peerglass", "peerglass-py", "xtask"]
+# These need no operating system. `store`, and with it `transfer`, needs one for its disk backend.
+PORTABLE = ["peerglass-core", "peerglass-kad", "peerglass-record", "peerglass-trace"]
 
 
-def check(triple: str) -> None:
+def check(triple: str, names: list[str], *options: str) -> None:
     # No real build may find the empty files.
     folder = DIR / "check"
     script(folder / "bin/no-cc", COMPILER)
@@ -35,12 +39,12 @@ def check(triple: str) -> None:
         "PYO3_NO_PYTHON": "1",
         "RUSTFLAGS": "-Dwarnings",
     }
-    # These cover the libraries of a release. Native builds start with `xtask`.
-    packages = [f"--package={name}" for name in ("peerglass", "peerglass-py", "xtask")]
-    flags = ["--quiet", "--locked", "--keep-going", "--all-features", "--target-dir", folder]
+    packages = [f"--package={name}" for name in names]
+    flags = ["--quiet", "--locked", "--keep-going", *options, "--target-dir", folder]
     run("cargo", "check", *packages, *flags, "--target", triple, env=env)
 
 
 if __name__ == "__main__":
     for name in ("macos-aarch64", "windows-x86_64"):
-        check(TARGETS[name].triple)
+        check(TARGETS[name].triple, PRODUCTS, "--all-features")
+    check("wasm32-unknown-unknown", PORTABLE)

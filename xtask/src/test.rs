@@ -2,8 +2,7 @@
 //!
 //! Every phase runs even if an earlier one fails. The output ends with the costliest tests, the
 //! time of each phase, the failures, and the line `N passed, N failed`, followed by `, N skipped`
-//! if this machine lacks a prerequisite. In CI (`CI=true`), that is a failure, except for the
-//! WebAssembly target, which only rustup can add.
+//! if this machine lacks a prerequisite. In CI (`CI=true`), that is a failure.
 
 mod changes;
 mod debian;
@@ -18,7 +17,6 @@ mod report;
 mod selection;
 mod sources;
 mod tally;
-mod wasm;
 pub(crate) mod workspace;
 
 use std::fs;
@@ -36,6 +34,8 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     }
     let selection = Selection::parse(arguments)?;
     if selection.is_empty() {
+        // A deleted test selects nothing, but its kept seed would fail every later run.
+        regressions::lines()?;
         println!("no test of this tier reads the changed files: run `cargo xtask check`");
         return Ok(());
     }
@@ -58,7 +58,6 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
         report.phase("the same seed in two processes", || {
             determinism::check().map(|()| Tally::single(None))
         });
-        report.phase("WebAssembly", || wasm::check().map(Tally::single));
     }
     if !selection.python.is_empty() {
         report.phase("Python tests", || python::tests(&selection));
@@ -72,8 +71,8 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 /// Runs the Rust tests in a separate build that counts their lines, for `cargo xtask coverage`.
 pub(crate) fn run_instrumented() -> Result<(), Failure> {
     let selection = Selection {
+        tier: Tier::Coverage,
         crates: Scope::All,
-        measures_coverage: true,
         ..Selection::default()
     };
     install(&selection);
@@ -110,7 +109,7 @@ fn install(selection: &Selection) {
         // The phase that runs it reports a failure.
         subcommands::NEXTEST.program().ok();
     }
-    if selection.tier != Tier::Default {
+    if matches!(selection.tier, Tier::Beds | Tier::Long) {
         readers::set_up_beds();
     }
 }

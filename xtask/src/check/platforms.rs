@@ -1,4 +1,4 @@
-//! The type checks for Windows and macOS, and the lints of the GitHub workflows.
+//! The type checks for other platforms, and the lints of the GitHub workflows.
 
 use super::{Verdict, by_tool};
 use crate::platforms::script;
@@ -12,7 +12,7 @@ pub(super) fn types() -> Result<Verdict, Failure> {
         return Ok(Verdict::skipped("it needs a POSIX shell: use WSL"));
     }
     Ok(Verdict::new(
-        "the program and the extension type-check for Windows and macOS".to_owned(),
+        "the products type-check for Windows and macOS, and the core for WebAssembly".to_owned(),
         by_tool(&mut script("typecheck.py")),
     ))
 }

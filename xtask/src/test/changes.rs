@@ -42,8 +42,6 @@ pub(super) fn select(selection: &mut Selection, members: &[Member]) -> Result<()
     let mut changes = Changes::new(selection, members)?;
     let mut entries = status.split('\0').filter_map(|it| it.split_at_checked(3));
     entries.try_for_each(|(status, file)| changes.add(status, file))?;
-    // A deleted test selects nothing, but its kept seed would fail every later run.
-    regressions::lines()?;
     print!("{selection}");
     Ok(())
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use super::members::{MOBILE, members, rust_sources};
 use super::report::Report;
-use super::selection::Selection;
+use super::selection::{Selection, Tier};
 use super::tally::Tally;
 use super::{prepare, regressions, run_tests, sources};
 use crate::tools::Failure;
@@ -32,7 +32,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
 
 /// Narrows `selection` to the tests that take seeds.
 fn generated(mut selection: Selection) -> Result<Selection, Failure> {
-    if selection.seed_offset != 0 || selection.only_builds || selection.measures_coverage {
+    if selection.seed_offset != 0 || selection.only_builds || selection.tier == Tier::Coverage {
         return Err(
             "`explore` takes only names, -k, --changed and a tier: give the other flags \
                     to `cargo xtask test`"

@@ -49,7 +49,7 @@ fn pytest(selection: &Selection) -> Command {
     } else {
         command.args(["--durations=0", "--durations-min=1"]);
     }
-    if selection.measures_coverage {
+    if selection.tier == Tier::Coverage {
         command.args(["--cov", "--cov-report=term", "--cov-fail-under=95"]);
     }
     let package = tools::target_dir().join("python-package");
@@ -74,8 +74,7 @@ fn pytest(selection: &Selection) -> Command {
 
 /// Returns the expression for `-m`. `conftest.py` gives the mark `wanted` to `PEERGLASS_WANTED`.
 fn marks(selection: &Selection) -> String {
-    let has_long =
-        selection.tier == Tier::Long || selection.measures_coverage || !selection.is_unfiltered();
+    let has_long = selection.tier != Tier::Default || !selection.is_unfiltered();
     let tier = match &selection.python {
         // pytest does not load that `conftest.py` for notebooks alone.
         Scope::Only(files) if files.is_subset(&selection.wanted) => return String::new(),

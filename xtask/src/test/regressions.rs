@@ -91,7 +91,7 @@ fn line(test: &Test, selection: &Selection) -> Result<String, Failure> {
     };
     words.extend(["--seed", &seed]);
     match selection.tier {
-        Tier::Default => {}
+        Tier::Default | Tier::Coverage => {}
         Tier::Beds => words.push("--beds"),
         Tier::Long => words.push("--long"),
     }

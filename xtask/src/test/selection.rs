@@ -14,6 +14,8 @@ pub(super) enum Tier {
     Default,
     Beds,
     Long,
+    /// The default tier, and the slow tests at their small sizes. Their lines are counted.
+    Coverage,
 }
 
 /// A set of packages or of Python files.
@@ -39,7 +41,6 @@ pub(super) struct Selection {
     /// What generated tests add to their fixed seeds.
     pub(super) seed_offset: u64,
     pub(super) is_exploring: bool,
-    pub(super) measures_coverage: bool,
     pub(super) only_builds: bool,
 }
 
@@ -65,8 +66,7 @@ impl Selection {
                     );
                 }
                 "--python-coverage" => {
-                    selection.measures_coverage = true;
-                    selection.python = Scope::All;
+                    (selection.tier, selection.python) = (Tier::Coverage, Scope::All);
                 }
                 "-k" => {
                     let keyword = arguments.next().ok_or("-k needs a part of a test's name")?;
@@ -291,6 +291,10 @@ pub(super) mod tests {
             Ok((Tier::Beds, two, only(&[])))
         );
         assert_eq!(parse("python"), Ok((Tier::Default, only(&[]), Scope::All)));
+        assert_eq!(
+            parse("--python-coverage"),
+            Ok((Tier::Coverage, only(&[]), Scope::All))
+        );
         assert_eq!(parse("--long rust python"), parse("--long"));
         assert_eq!(parse("rust"), Ok((Tier::Default, Scope::All, only(&[]))));
         assert_eq!(parse(TEST), Ok((Tier::Default, only(&[]), only(&[TEST]))));

@@ -67,9 +67,9 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
         .env("PATH", path_with_our_tools()?)
         .env("PEERGLASS_SKIPS", &skips);
     command.arg(match selection.tier {
-        Tier::Default if !selection.measures_coverage => "--profile=default",
+        Tier::Default => "--profile=default",
         Tier::Beds => "--profile=beds",
-        Tier::Default | Tier::Long => "--profile=long",
+        Tier::Long | Tier::Coverage => "--profile=long",
     });
     if selection.tier == Tier::Long
         && selection.crates.contains("peerglass")
@@ -90,9 +90,9 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
 
 /// Returns `cargo nextest run`, or its equivalent in cargo-llvm-cov.
 fn nextest(selection: &Selection) -> Result<Command, Failure> {
-    let (tool, arguments): (_, &[&str]) = match selection.measures_coverage {
-        true => (LLVM_COV, &["nextest", "--no-report"]),
-        false => (NEXTEST, &["run"]),
+    let (tool, arguments): (_, &[&str]) = match selection.tier {
+        Tier::Coverage => (LLVM_COV, &["nextest", "--no-report"]),
+        _ => (NEXTEST, &["run"]),
     };
     let mut command = tool.command()?;
     // cargo-llvm-cov would ask before it lets rustup add `llvm-tools`.
@@ -104,8 +104,7 @@ fn nextest(selection: &Selection) -> Result<Command, Failure> {
 fn filter(selection: &Selection) -> String {
     const QUICK_AND_SLOW: &str = "default() - test(/^last_release::/)";
     let tier = match selection.tier {
-        // As in Python, the slow tests count at their small sizes.
-        Tier::Default if selection.measures_coverage => QUICK_AND_SLOW.to_owned(),
+        Tier::Coverage => QUICK_AND_SLOW.to_owned(),
         Tier::Default => format!("{QUICK_AND_SLOW} - test(/_in_long_tier$/)"),
         Tier::Beds => format!("not default() | package({MOBILE})"),
         // These are the beds that have two sizes.
