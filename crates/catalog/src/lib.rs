@@ -52,7 +52,7 @@ pub mod radio;
 mod released;
 
 use std::fmt::Display;
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 
 use peerglass_core::layout::Format;
 use peerglass_core::{Cx, Operation, PeerKeys, Protocol};
@@ -78,9 +78,9 @@ const ROWS: &[&dyn AnyProtocol] = &[
 /// Returns every protocol. The first, file sharing, is the default of a scenario that names none.
 #[must_use]
 pub fn protocols() -> &'static [&'static dyn AnyProtocol] {
-    static ALL: LazyLock<Vec<&dyn AnyProtocol>> =
-        LazyLock::new(|| [registry::PROTOCOLS, ROWS].concat());
-    &ALL
+    // A `LazyLock` would refer to the rows, and the unit tests would then compile their simulators.
+    static ALL: OnceLock<Vec<&dyn AnyProtocol>> = OnceLock::new();
+    ALL.get_or_init(|| [registry::PROTOCOLS, ROWS].concat())
 }
 
 /// Returns the wire formats of all protocols, by their names in records.
