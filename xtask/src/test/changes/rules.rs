@@ -73,7 +73,7 @@ pub(super) const RULES: &[(&str, &[Tests])] = &[
     ("fuzz/corpus/", &[FUZZ]),
     ("labs/", &[
         CLI, Crate("peerglass-catalog"), Crate("peerglass-lab"), Crate("peerglass-runner"),
-        Reading("labs/"), Reading("\"labs\""),
+        Reading("labs/"), Reading("\"labs\""), Reading("ROOT / \"README.md\""),
     ]),
     ("mkdocs.yml", &[Reading("\"mkdocs.yml\"")]),
     ("notebooks/course/", &[Reading("\"notebooks/course")]),

@@ -139,7 +139,7 @@ fn a_file_selects_its_readers_in_other_crates() {
 #[test]
 fn a_lab_selects_only_the_python_tests_that_read_labs() {
     let selected = edited("labs/leader.toml").python;
-    assert!(selected.covers(&python(&["command", "guides", "run", "viewer"])));
+    assert!(selected.covers(&python(&["guides", "run", "tutorials", "viewer"])));
     assert!(!selected.contains("python/tests/test_net.py"));
 }
 
