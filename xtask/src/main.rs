@@ -27,7 +27,7 @@ The project's own tasks. Run them from anywhere inside the repository.
       Everything that can be judged without running a test: layering, licences, lengths, words,
       links and commands in Markdown, formats, ruff, pyright, ESLint, actionlint and clippy.
       Names choose: `cargo xtask check layers words`. The slow checks run only by name: `docs`
-      (rustdoc), `lab-only`, and `platforms` and `python-platforms` (types on Windows and macOS).
+      (rustdoc), `lab-only`, and `platforms` and `python-platforms` (types on other platforms).
   cargo xtask test [--beds | --long] [--changed | NAME…] [-k TEXT] [--seed N] [--no-run]
       The tests that need only Rust, Python and Node. Ends with `N passed, N failed`.
       --beds     Instead, the tests with BlueZ, Tor, nginx, Kotlin, Kubo, Helia and the browser.

@@ -19,9 +19,7 @@ mod sources;
 mod tally;
 pub(crate) mod workspace;
 
-use std::fs;
-
-use crate::tools::{self, Failure};
+use crate::tools::Failure;
 use crate::{platforms, subcommands};
 use report::Report;
 use selection::{Scope, Selection, Tier};
@@ -56,7 +54,7 @@ pub(crate) fn run(arguments: &[String]) -> Result<(), Failure> {
     }
     if is_default && selection.crates == Scope::All {
         report.phase("the same seed in two processes", || {
-            determinism::check().map(|()| Tally::single(None))
+            determinism::check().map(|()| Tally::one_passed())
         });
     }
     if !selection.python.is_empty() {
@@ -76,9 +74,6 @@ pub(crate) fn run_instrumented() -> Result<(), Failure> {
         ..Selection::default()
     };
     install(&selection);
-    // `test_support::outside` writes here, but Cargo creates it in the separate build's folder.
-    let tmp = tools::target_dir().join("tmp");
-    fs::create_dir_all(&tmp).map_err(|why| format!("cannot create {}: {why}", tmp.display()))?;
     let mut report = Report::default();
     report.phase("Rust tests", || workspace::tests(&selection));
     report.finish()

@@ -9,7 +9,9 @@ use crate::target_dir;
 
 /// Writes a file for another program to read, and returns its path. Name it after its test.
 pub fn file(name: &str, content: &[u8]) -> PathBuf {
-    let path = target_dir().join("tmp").join(name);
+    let folder = target_dir().join("tmp");
+    fs::create_dir_all(&folder).unwrap();
+    let path = folder.join(name);
     fs::write(&path, content).unwrap();
     path
 }

@@ -19,7 +19,7 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
         let why = "Python's packages could not be installed".to_owned();
         return match tools::in_ci() {
             true => Err(why),
-            false => Ok(Tally::single(Some(why))),
+            false => Ok(Tally::one_skipped(&why)),
         };
     }
     let is_whole = selection.python == Scope::All && selection.is_unfiltered();

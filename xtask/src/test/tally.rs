@@ -206,17 +206,19 @@ impl Tally {
         Ok(tally)
     }
 
-    /// Returns the tally of one test that has passed, or was skipped for the given reason.
-    pub(crate) fn single(skipped: Option<String>) -> Self {
-        let mut tally = Self::default();
-        match skipped {
-            None => tally.passed = 1,
-            Some(why) => {
-                println!("skipped: {why}");
-                tally.skipped = 1;
-            }
+    pub(crate) fn one_passed() -> Self {
+        Self {
+            passed: 1,
+            ..Self::default()
         }
-        tally
+    }
+
+    pub(crate) fn one_skipped(why: &str) -> Self {
+        println!("skipped: {why}");
+        Self {
+            skipped: 1,
+            ..Self::default()
+        }
     }
 }
 
