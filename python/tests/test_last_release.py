@@ -136,7 +136,11 @@ def package(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     require(sys.platform == "linux", "Linux, or the package in PEERGLASS_RELEASED_PACKAGE")
     sources, folder = request.getfixturevalue("sources"), tmp_path_factory.mktemp("package")
     shutil.copytree(sources / "python/peerglass", folder / "peerglass")
-    (folder / "peerglass/_native.abi3.so").symlink_to(build_extension(sources))
+    fcntl = pytest.importorskip("fcntl")
+    # Each worker has its own sources, from which Cargo would build the module again.
+    with (TARGET / f"{COMMIT}.lock").open("wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        (folder / "peerglass/_native.abi3.so").symlink_to(build_extension(sources))
     return folder
 
 
