@@ -1,7 +1,7 @@
 """The last release's tests and notebooks pass with today's package, and their peers work together.
 
-The long tier builds the release's package once, unless `PEERGLASS_RELEASED_PACKAGE` names a folder
-that has it.
+`cargo xtask test --long` builds the release's package, and passes its folder in
+`PEERGLASS_RELEASED_PACKAGE`.
 """
 
 from __future__ import annotations
@@ -113,35 +113,12 @@ def test_its_notebooks_run(sources: Path, tmp_path: Path) -> None:
     assert failed == sized(set(), set(OUTDATED_SOLUTIONS))
 
 
-def build_extension(sources: Path) -> Path:
-    """Builds the release's native module, unless an earlier call has."""
-    # Under its own name, it would replace today's in the shared target folder.
-    name = f"_native_{COMMIT}"
-    library = TARGET / "debug" / f"lib{name}.so"
-    if not library.exists():
-        manifest = sources / "crates/py/Cargo.toml"
-        manifest.write_text(manifest.read_text().replace('name = "_native"', f'name = "{name}"'))
-        variables = {"CARGO_TARGET_DIR": str(TARGET), "PYO3_BUILD_EXTENSION_MODULE": "1"}
-        features = ["--no-default-features", "--features=files,net"]
-        command = ["cargo", "build", "--quiet", "--package=peerglass-py", *features]
-        subprocess.run(command, cwd=sources, env=os.environ | variables, check=True)
-    return library
-
-
 @pytest.fixture(scope="module")
-def package(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+def package() -> Path:
     """A folder that has the release's package."""
-    if folder := os.environ.get("PEERGLASS_RELEASED_PACKAGE"):
-        return Path(folder)
-    require(sys.platform == "linux", "Linux, or the package in PEERGLASS_RELEASED_PACKAGE")
-    sources, folder = request.getfixturevalue("sources"), tmp_path_factory.mktemp("package")
-    shutil.copytree(sources / "python/peerglass", folder / "peerglass")
-    fcntl = pytest.importorskip("fcntl")
-    # Each worker has its own sources, from which Cargo would build the module again.
-    with (TARGET / f"{COMMIT}.lock").open("wb") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        (folder / "peerglass/_native.abi3.so").symlink_to(build_extension(sources))
-    return folder
+    folder = os.environ.get("PEERGLASS_RELEASED_PACKAGE", "")
+    require(folder, "the last release's package, which `cargo xtask test --long` builds")
+    return Path(folder).resolve()
 
 
 class Peer:

@@ -94,8 +94,8 @@ fn write_root_manifest(workspace: &Path, text: &str) -> Result<(), Failure> {
         .map_err(|why| format!("cannot write {}: {why}", file.display()))
 }
 
-/// Returns cargo in a `workspace`. With our profiles, it reuses the dependencies in our target
-/// folder.
+/// Returns cargo in a `workspace`. With our profiles, it reuses those dependencies in our target
+/// folder whose versions are the same.
 fn cargo_in(workspace: &Path, arguments: &[&str]) -> Command {
     let mut command = tools::cargo(arguments);
     command

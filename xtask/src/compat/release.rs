@@ -1,34 +1,64 @@
-//! The sources of the last release, from git's history, and its program.
+//! The sources of the last release, from git's history, and its program and Python package.
 
-use std::env::consts::EXE_SUFFIX;
+use std::env::consts::{DLL_PREFIX, DLL_SUFFIX, EXE_SUFFIX};
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::{RELEASED, cargo_in, folder, read, write_root_manifest};
+use crate::test::workspace::SAME_FEATURES;
 use crate::tools::{self, Failure, git};
 
-/// Builds the released program, unless an earlier call has, and returns its path.
-pub(crate) fn build_program() -> Result<PathBuf, Failure> {
-    let name = format!("peerglass-{RELEASED}");
-    let program = tools::debug_dir().join(format!("{name}{EXE_SUFFIX}"));
-    if program.exists() {
-        return Ok(program);
+/// The last release, ready to run.
+pub(crate) struct Built {
+    pub(crate) program: PathBuf,
+    /// A folder for `PYTHONPATH`.
+    pub(crate) package: PathBuf,
+}
+
+/// Builds the release with its own `Cargo.lock`, as its users have it, unless an earlier call has.
+///
+/// Both parts are built together, because checking the sources out again would recompile them.
+pub(crate) fn build() -> Result<Built, Failure> {
+    // Under their own names, they would replace the current ones in the shared target folder.
+    let (program, library) = (format!("peerglass-{RELEASED}"), format!("_{RELEASED}"));
+    let built = Built {
+        program: tools::debug_dir().join(format!("{program}{EXE_SUFFIX}")),
+        package: folder().join(RELEASED).join("python"),
+    };
+    let module = built.package.join(match cfg!(windows) {
+        true => "peerglass/_native.pyd",
+        false => "peerglass/_native.abi3.so",
+    });
+    if built.program.exists() && module.exists() {
+        return Ok(built);
     }
-    println!("building the program of the release {RELEASED}");
+    println!("building the release {RELEASED}");
     let sources = check_out()?;
-    // Under its own name, it would replace the current program in the shared target folder.
-    let file = sources.join("crates/cli/Cargo.toml");
-    let manifest = read(&file)?;
-    let renamed = manifest.replace(
+    edit(
+        &sources.join("crates/cli/Cargo.toml"),
         "[[bin]]\nname = \"peerglass\"",
-        &format!("[[bin]]\nname = \"{name}\"\npath = \"src/bin/peerglass.rs\""),
-    );
-    if renamed == manifest {
-        return Err(format!("cannot rename the program in {}", file.display()));
-    }
-    fs::write(&file, renamed).map_err(|why| format!("cannot write {}: {why}", file.display()))?;
+        &format!("[[bin]]\nname = \"{program}\"\npath = \"src/bin/peerglass.rs\""),
+    )?;
+    edit(
+        &sources.join("crates/py/Cargo.toml"),
+        "name = \"_native\"",
+        &format!("name = \"{library}\""),
+    )?;
     tools::quiet(&mut cargo_in(&sources, &["build", "--quiet", "--bins"]))?;
-    Ok(program)
+    tools::quiet(cargo_in(&sources, &["build", "--quiet"]).args(SAME_FEATURES))?;
+    let library = tools::debug_dir().join(format!("{DLL_PREFIX}{library}{DLL_SUFFIX}"));
+    fs::rename(&library, &module)
+        .map_err(|why| format!("cannot move {}: {why}", library.display()))?;
+    Ok(built)
+}
+
+fn edit(file: &Path, old: &str, new: &str) -> Result<(), Failure> {
+    let text = read(file)?;
+    if !text.contains(old) {
+        return Err(format!("cannot find {old:?} in {}", file.display()));
+    }
+    fs::write(file, text.replace(old, new))
+        .map_err(|why| format!("cannot write {}: {why}", file.display()))
 }
 
 /// Writes the released sources below the target folder.

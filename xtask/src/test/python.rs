@@ -3,15 +3,20 @@
 //! `xtask/test_python.py` lays the package out as a wheel would. The report of a whole run is
 //! `pytest_results.json` in the repository's root.
 
+use std::env;
 use std::env::consts::{DLL_PREFIX, DLL_SUFFIX};
 use std::process::Command;
 
 use super::selection::{Scope, Selection, Tier};
 use super::tally::Tally;
+use crate::compat;
 use crate::tools::{self, Failure};
 
 /// pytest's exit code if no test is selected.
 const NO_TESTS: i32 = 5;
+/// The variable with the folder of the last release's package, and the tests that read it.
+const RELEASED: &str = "PEERGLASS_RELEASED_PACKAGE";
+const RELEASED_TESTS: &str = "python/tests/test_last_release.py";
 
 /// Runs the selected tests. A named file runs whole, so that an edit is tried by all its tests.
 pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
@@ -24,7 +29,21 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
     }
     let is_whole = selection.python == Scope::All && selection.is_unfiltered();
     let passing: &[i32] = if is_whole { &[0] } else { &[0, NO_TESTS] };
-    Tally::with_exit_codes(&mut pytest(selection), passing, Tally::read_pytest)
+    let mut command = pytest(selection);
+    if needs_release(selection) && env::var_os(RELEASED).is_none() {
+        command.env(RELEASED, compat::release::build()?.package);
+    }
+    Tally::with_exit_codes(&mut command, passing, Tally::read_pytest)
+}
+
+/// Those tests take no seeds, so `explore` does not run them.
+fn needs_release(selection: &Selection) -> bool {
+    selection.tier == Tier::Long
+        && !selection.is_exploring
+        && match &selection.python {
+            Scope::All => true,
+            Scope::Only(tests) => tests.iter().any(|it| it.starts_with(RELEASED_TESTS)),
+        }
 }
 
 fn pytest(selection: &Selection) -> Command {
@@ -89,6 +108,22 @@ fn marks(selection: &Selection) -> String {
 mod tests {
     use super::super::selection::tests::{TEST, selection};
     use super::*;
+
+    #[test]
+    fn the_last_release_is_built_only_for_its_long_tests() {
+        for (line, expected) in [
+            ("--long python".to_owned(), true),
+            (format!("--long {RELEASED_TESTS}"), true),
+            (format!("--long {RELEASED_TESTS}::test_one"), true),
+            (format!("--long {TEST}"), false),
+            (RELEASED_TESTS.to_owned(), false),
+        ] {
+            let mut selection = selection(&line).unwrap();
+            assert_eq!(needs_release(&selection), expected, "{line}");
+            selection.is_exploring = true;
+            assert!(!needs_release(&selection), "{line}");
+        }
+    }
 
     #[test]
     fn a_named_file_runs_whole_and_an_inferred_one_keeps_the_tier() {

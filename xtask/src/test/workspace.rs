@@ -75,7 +75,7 @@ pub(super) fn tests(selection: &Selection) -> Result<Tally, Failure> {
         && selection.crates.contains("peerglass")
         && env::var_os(RELEASED).is_none()
     {
-        command.env(RELEASED, compat::release::build_program()?);
+        command.env(RELEASED, compat::release::build()?.program);
     }
     if selection.crates != Scope::All || selection.keyword.is_some() {
         command.arg("--no-tests=warn");
