@@ -3,12 +3,14 @@
     python xtask/test_python.py [--extension LIBRARY] PYTEST_ARGS...
 
 The package is laid out in target/python-package as a wheel would install it. Its extension module
-is LIBRARY, or else that of the peerglass wheel in this interpreter. pytest runs in the repository's
-root, so the paths in PYTEST_ARGS are relative to that.
+is LIBRARY, or else that of the peerglass wheel in this interpreter. PYTEST_ARGS may name test
+files, notebooks, and modules of the package for their doctests. pytest runs in the repository's
+root.
 """
 
 import argparse
 import importlib.metadata
+import importlib.util
 import os
 import shutil
 import subprocess
@@ -18,8 +20,14 @@ import tomllib
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
+SOURCES = ROOT / "python"
 LAYOUT = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "python-package"
 EXTENSION = Path("peerglass", "_native.pyd" if os.name == "nt" else "_native.abi3.so")
+INSTALL = (
+    "Run this script with the Python of a virtual environment, such as .venv/bin/python, after "
+    "`pip install -r xtask/requirements.txt FILE.whl` in it (see CONTRIBUTING.md). With Rust, use "
+    "`cargo xtask test python` instead."
+)
 
 
 def main() -> int:
@@ -31,26 +39,38 @@ def main() -> int:
             f"error: PYTHONPATH cannot name {LAYOUT}, because it contains `{os.pathsep}`. Rename "
             "that folder, or set CARGO_TARGET_DIR to another."
         )
+    if not importlib.util.find_spec("nbmake"):
+        sys.exit(f"error: {sys.executable} lacks the packages that the tests need. {INSTALL}")
     try:
         lay_out(options.extension or installed_extension())
     except OSError as error:
         sys.exit(f"error: cannot lay out {LAYOUT}: {error}")
     os.environ.update(PYTHONPATH=str(LAYOUT), PEERGLASS_VIEWER=str(ROOT / "viewer"))
+    command = [sys.executable, "-m", "pytest", "--nbmake", "--nbmake-timeout=120"]
+    command += [word for argument in arguments for word in for_pytest(argument)]
     os.chdir(ROOT)
-    command = [sys.executable, "-m", "pytest", *arguments]
     # With exec, signals reach pytest itself. Windows would lose the exit code.
     return subprocess.call(command) if os.name == "nt" else os.execv(sys.executable, command)
+
+
+def for_pytest(argument: str) -> list[str]:
+    """Turns a file's path from the current folder into the one that pytest needs in the root."""
+    name, colons, test = argument.partition("::")
+    if not name.endswith((".py", ".ipynb")) or not os.path.isfile(name):
+        return [argument]
+    file = Path(name).resolve()
+    if file.is_relative_to(SOURCES / "peerglass"):
+        # Only the copy has the extension beside it.
+        return [f"{LAYOUT / file.relative_to(SOURCES)}{colons}{test}", "--doctest-modules"]
+    path = file.relative_to(ROOT) if file.is_relative_to(ROOT) else file
+    return [f"{path.as_posix()}{colons}{test}"]
 
 
 def installed_extension() -> Path:
     """Returns the extension module of the installed wheel, without importing it."""
     wheel = next(iter(importlib.metadata.distributions(name="peerglass")), None)
     if wheel is None or not (library := Path(str(wheel.locate_file(EXTENSION)))).is_file():
-        sys.exit(
-            "error: this Python has no peerglass wheel to take the extension module from. Use a "
-            "virtual environment after `pip install -r xtask/requirements.txt FILE.whl` in it (see "
-            "CONTRIBUTING.md), or build the module with `cargo xtask test python`."
-        )
+        sys.exit(f"error: {sys.executable} has no peerglass wheel with the extension. {INSTALL}")
     manifest = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))
     if wheel.version != (version := manifest["workspace"]["package"]["version"]):
         print(
@@ -63,9 +83,8 @@ def installed_extension() -> Path:
 
 def lay_out(library: Path) -> None:
     """Updates the layout in place, because another run may be using it."""
-    python = ROOT / "python"
-    files = [python / "_peerglass_command.py", *filter(is_source, below(python / "peerglass"))]
-    sources = {file.relative_to(python): file for file in files} | {EXTENSION: library}
+    files = [SOURCES / "_peerglass_command.py", *filter(is_source, below(SOURCES / "peerglass"))]
+    sources = {file.relative_to(SOURCES): file for file in files} | {EXTENSION: library}
     folders = {folder for name in sources for folder in name.parents}
     for path in below(LAYOUT):
         name = path.relative_to(LAYOUT)

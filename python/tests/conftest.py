@@ -55,6 +55,16 @@ def pytest_sessionstart() -> None:
     )
 
 
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Plain pytest beside a wheel would otherwise seem to have tested an edit."""
+    if "site-packages" in (package := Path(peerglass.__file__).parent).parts:
+        terminalreporter.line(
+            f"warning: these tests used the installed {package}. To test the checkout's files, run "
+            "`python xtask/test_python.py` instead of pytest.",
+            yellow=True,
+        )
+
+
 def freeze_heap() -> None:
     """Hides all live objects from the garbage collector.
 

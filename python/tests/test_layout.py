@@ -2,8 +2,10 @@
 
 import os
 import shutil
+import sys
 from pathlib import Path
 
+import peerglass
 import pytest
 from programs import python
 
@@ -19,7 +21,8 @@ FILES = {
     SCRIPT: (Path(__file__).parents[2] / SCRIPT).read_text("utf-8"),
     "Cargo.toml": "workspace.package.version = '2.0'",
     "library": "built",
-    "pytest.py": "import sys, peerglass; print(peerglass.VALUE, *sys.argv[1:])",
+    "pytest.py": "import sys, peerglass; print(peerglass.VALUE, *sys.argv[3:])",
+    "xtask/nbmake.py": "",
     "python/_peerglass_command.py": "",
     "python/peerglass/__init__.py": "from .value import VALUE",
     "python/peerglass/value.py": "VALUE = 1",
@@ -83,3 +86,27 @@ def test_the_default_extension_is_that_of_the_installed_wheel() -> None:
     assert (PACKAGE / NATIVE).read_text() == "installed"
     Path("Cargo.toml").write_text("workspace.package.version = '1.0'")
     assert python(*RUN, PYTHONPATH="site").stderr == ""
+
+
+def test_a_python_without_the_requirements_is_named() -> None:
+    os.remove("xtask/nbmake.py")
+    assert f"{sys.executable} lacks the packages" in python(*BUILT, code=1).stderr
+
+
+def test_a_file_is_found_from_the_current_folder_and_a_module_runs_its_doctests(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    Path("python/test_a.py").touch()
+    module = PACKAGE.resolve() / "value.py"
+    monkeypatch.chdir("python")
+    script = ["-S", f"../{SCRIPT}", "--extension", "../library"]
+    printed = python(*script, "test_a.py::b", "-k", "peerglass", "peerglass/value.py").stdout
+    assert printed == f"1 python/test_a.py::b -k peerglass {module} --doctest-modules\n"
+
+
+@pytest.mark.parametrize("folder", ["site-packages", "checkout"])
+def test_plain_pytest_warns_if_it_has_tested_an_installed_package(folder: str) -> None:
+    os.remove("pytest.py")
+    Path(folder).symlink_to(Path(peerglass.__file__).parents[1])
+    printed = python("-m", "pytest", "--collect-only", __file__, PYTHONPATH=folder).stdout
+    assert ("warning: these tests used the installed" in printed) == (folder == "site-packages")

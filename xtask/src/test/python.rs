@@ -52,7 +52,6 @@ fn pytest(selection: &Selection) -> Command {
     command
         .arg(tools::debug_dir().join(format!("{DLL_PREFIX}_native{DLL_SUFFIX}")))
         .args(["--quiet", "--color=no", "-rfE"])
-        .args(["--nbmake", "--nbmake-timeout=120"])
         .args(["-m", &marks(selection)])
         .env("PEERGLASS_WANTED", wanted.join("\n"))
         .envs(selection.environment());
