@@ -3,14 +3,14 @@
     python xtask/test_python.py [--extension LIBRARY] PYTEST_ARGS...
 
 The package is laid out in target/python-package as a wheel would install it. Its extension module
-is LIBRARY, or else that of the peerglass wheel in this interpreter. PYTEST_ARGS may name test
-files, notebooks, and modules of the package for their doctests. pytest runs in the repository's
-root.
+is LIBRARY, or else that of the peerglass wheel in this interpreter. PYTEST_ARGS may name tests,
+notebooks, and parts of python/peerglass for their doctests. pytest runs in the repository's root.
 """
 
 import argparse
 import importlib.metadata
 import importlib.util
+import itertools
 import os
 import shutil
 import subprocess
@@ -23,6 +23,12 @@ ROOT = Path(__file__).resolve().parents[1]
 SOURCES = ROOT / "python"
 LAYOUT = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "python-package"
 EXTENSION = Path("peerglass", "_native.pyd" if os.name == "nt" else "_native.abi3.so")
+DOCTESTS = [
+    "--doctest-modules",
+    "--ignore-glob=*_native*",
+    # The tests of assignments are for students' solutions.
+    f"--ignore={LAYOUT / 'peerglass/assignment/tasks'}",
+]
 INSTALL = (
     "Run this script with the Python of a virtual environment, such as .venv/bin/python, after "
     "`pip install -r xtask/requirements.txt FILE.whl` in it (see CONTRIBUTING.md). With Rust, use "
@@ -47,21 +53,22 @@ def main() -> int:
         sys.exit(f"error: cannot lay out {LAYOUT}: {error}")
     os.environ.update(PYTHONPATH=str(LAYOUT), PEERGLASS_VIEWER=str(ROOT / "viewer"))
     command = [sys.executable, "-m", "pytest", "--nbmake", "--nbmake-timeout=120"]
-    command += [word for argument in arguments for word in for_pytest(argument)]
+    for previous, argument in itertools.pairwise(["", *arguments]):
+        command += [argument] if previous in ("-k", "-m") else for_pytest(argument)
     os.chdir(ROOT)
     # With exec, signals reach pytest itself. Windows would lose the exit code.
     return subprocess.call(command) if os.name == "nt" else os.execv(sys.executable, command)
 
 
 def for_pytest(argument: str) -> list[str]:
-    """Turns a file's path from the current folder into the one that pytest needs in the root."""
+    """Turns a path from the current folder into the one that pytest needs in the root."""
     name, colons, test = argument.partition("::")
-    if not name.endswith((".py", ".ipynb")) or not os.path.isfile(name):
+    if not os.path.exists(name):
         return [argument]
     file = Path(name).resolve()
     if file.is_relative_to(SOURCES / "peerglass"):
         # Only the copy has the extension beside it.
-        return [f"{LAYOUT / file.relative_to(SOURCES)}{colons}{test}", "--doctest-modules"]
+        return [f"{LAYOUT / file.relative_to(SOURCES)}{colons}{test}", *DOCTESTS]
     path = file.relative_to(ROOT) if file.is_relative_to(ROOT) else file
     return [f"{path.as_posix()}{colons}{test}"]
 

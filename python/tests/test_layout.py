@@ -15,13 +15,15 @@ SCRIPT = "xtask/test_python.py"
 # -S hides a wheel that is really installed.
 RUN = ["-S", SCRIPT]
 BUILT = [*RUN, "--extension", "library"]
+NOTEBOOKS = "--nbmake --nbmake-timeout=120"
 PACKAGE = Path("built/python-package/peerglass")
 NATIVE = "_native.pyd" if os.name == "nt" else "_native.abi3.so"
 FILES = {
     SCRIPT: (Path(__file__).parents[2] / SCRIPT).read_text("utf-8"),
     "Cargo.toml": "workspace.package.version = '2.0'",
     "library": "built",
-    "pytest.py": "import sys, peerglass; print(peerglass.VALUE, *sys.argv[3:])",
+    "pytest.py": "import sys, peerglass; print(peerglass.VALUE, *sys.argv[1:])",
+    # The script takes this module as a sign that the requirements are installed.
     "xtask/nbmake.py": "",
     "python/_peerglass_command.py": "",
     "python/peerglass/__init__.py": "from .value import VALUE",
@@ -46,12 +48,12 @@ def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_an_edit_within_the_same_second_is_seen_and_nothing_else_is_copied() -> None:
     os.utime(source := Path("python/peerglass/value.py"), (1e9, 1e9))
-    assert python(*BUILT, "-k", "a").stdout == "1 -k a\n"
+    assert python(*BUILT, "-k", "a").stdout == f"1 {NOTEBOOKS} -k a\n"
     [bytecode] = PACKAGE.glob("__pycache__/__init__.*")
     kept = {it: it.stat().st_ctime_ns for it in (bytecode, PACKAGE / NATIVE)}
     source.write_text("VALUE = 2")
     os.utime(source, (1e9, 1e9 + 0.5))
-    assert python(*BUILT).stdout == "2\n"
+    assert python(*BUILT).stdout == f"2 {NOTEBOOKS}\n"
     assert kept == {it: it.stat().st_ctime_ns for it in kept}
 
 
@@ -93,15 +95,15 @@ def test_a_python_without_the_requirements_is_named() -> None:
     assert f"{sys.executable} lacks the packages" in python(*BUILT, code=1).stderr
 
 
-def test_a_file_is_found_from_the_current_folder_and_a_module_runs_its_doctests(
+def test_a_path_is_found_from_the_current_folder_and_a_module_runs_its_doctests(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     Path("python/test_a.py").touch()
     module = PACKAGE.resolve() / "value.py"
     monkeypatch.chdir("python")
     script = ["-S", f"../{SCRIPT}", "--extension", "../library"]
-    printed = python(*script, "test_a.py::b", "-k", "peerglass", "peerglass/value.py").stdout
-    assert printed == f"1 python/test_a.py::b -k peerglass {module} --doctest-modules\n"
+    printed = python(*script, "test_a.py::b", ".", "-k", "peerglass", "peerglass/value.py").stdout
+    assert f" python/test_a.py::b python -k peerglass {module} --doctest-modules " in printed
 
 
 @pytest.mark.parametrize("folder", ["site-packages", "checkout"])

@@ -1,4 +1,4 @@
-// `cargo xtask check viewer` runs ESLint with this file, copied to where its packages are.
+// ESLint's packages must be beside this file, so `cargo xtask check viewer` runs a copy of it.
 
 import js from "@eslint/js";
 

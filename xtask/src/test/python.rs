@@ -70,7 +70,6 @@ fn pytest(selection: &Selection) -> Command {
     if selection.tier == Tier::Coverage {
         command.args(["--cov", "--cov-report=term", "--cov-fail-under=95"]);
     }
-    let package = tools::target_dir().join("python-package");
     match &selection.python {
         Scope::Only(files) => command.args(files),
         Scope::All if selection.tier == Tier::Beds || selection.is_exploring => {
@@ -78,14 +77,9 @@ fn pytest(selection: &Selection) -> Command {
         }
         Scope::All => command
             .args(["--json-report", "--json-report-file=pytest_results.json"])
-            .args(["--doctest-modules", "--ignore-glob=*_native*"])
-            // The tests of assignments are for students' solutions.
-            .arg("--ignore")
-            .arg(package.join("peerglass/assignment/tasks"))
             // The tests in notebooks/solutions run these notebooks.
             .arg("--ignore=notebooks/course")
-            .args(["notebooks", "python/tests"])
-            .arg(package),
+            .args(["notebooks", "python/tests", "python/peerglass"]),
     };
     command
 }
