@@ -12,6 +12,7 @@ import importlib.metadata
 import importlib.util
 import itertools
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -54,7 +55,8 @@ def main() -> int:
     os.environ.update(PYTHONPATH=str(LAYOUT), PEERGLASS_VIEWER=str(ROOT / "viewer"))
     command = [sys.executable, "-m", "pytest", "--nbmake", "--nbmake-timeout=120"]
     for previous, argument in itertools.pairwise(["", *arguments]):
-        command += [argument] if previous in ("-k", "-m") else for_pytest(argument)
+        is_expression = re.fullmatch(r"-[lqsvx]*[km]", previous)
+        command += [argument] if is_expression else for_pytest(argument)
     os.chdir(ROOT)
     # With exec, signals reach pytest itself. Windows would lose the exit code.
     return subprocess.call(command) if os.name == "nt" else os.execv(sys.executable, command)
@@ -66,6 +68,8 @@ def for_pytest(argument: str) -> list[str]:
     if not os.path.exists(name):
         return [argument]
     file = Path(name).resolve()
+    if file == SOURCES:
+        return ["python/tests", *for_pytest(str(SOURCES / "peerglass"))]
     if file.is_relative_to(SOURCES / "peerglass"):
         # Only the copy has the extension beside it.
         return [f"{LAYOUT / file.relative_to(SOURCES)}{colons}{test}", *DOCTESTS]

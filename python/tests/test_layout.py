@@ -102,8 +102,9 @@ def test_a_path_is_found_from_the_current_folder_and_a_module_runs_its_doctests(
     module = PACKAGE.resolve() / "value.py"
     monkeypatch.chdir("python")
     script = ["-S", f"../{SCRIPT}", "--extension", "../library"]
-    printed = python(*script, "test_a.py::b", ".", "-k", "peerglass", "peerglass/value.py").stdout
-    assert f" python/test_a.py::b python -k peerglass {module} --doctest-modules " in printed
+    printed = python(*script, "test_a.py::b", "-qk", "peerglass", "peerglass/value.py").stdout
+    assert f" python/test_a.py::b -qk peerglass {module} --doctest-modules " in printed
+    assert f" python/tests {module.parent} --doctest-modules " in python(*script, ".").stdout
 
 
 @pytest.mark.parametrize("folder", ["site-packages", "checkout"])
