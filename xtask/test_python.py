@@ -4,7 +4,7 @@
 
 The package is laid out in target/python-package as a wheel would install it. Its extension module
 is LIBRARY, or else that of the peerglass wheel in this interpreter. PYTEST_ARGS may name tests,
-notebooks, and parts of python/peerglass for their doctests. pytest runs in the repository's root.
+notebooks, and parts of python/peerglass for their doctests. Run it in the repository's root.
 """
 
 import argparse
@@ -41,6 +41,9 @@ def main() -> int:
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
     parser.add_argument("--extension", type=Path, metavar="LIBRARY")
     options, arguments = parser.parse_known_args()
+    # The tests need this folder, and changing to it would give relative paths another meaning.
+    if not ROOT.samefile(os.curdir):
+        sys.exit(f"error: the tests run in the repository's root. Change to {ROOT}, and try again.")
     if os.pathsep in str(LAYOUT):
         sys.exit(
             f"error: PYTHONPATH cannot name {LAYOUT}, because it contains `{os.pathsep}`. Rename "
@@ -52,29 +55,33 @@ def main() -> int:
         lay_out(options.extension or installed_extension())
     except OSError as error:
         sys.exit(f"error: cannot lay out {LAYOUT}: {error}")
-    os.environ.update(PYTHONPATH=str(LAYOUT), PEERGLASS_VIEWER=str(ROOT / "viewer"))
+    search_path = os.pathsep.join(filter(None, [str(LAYOUT), os.environ.get("PYTHONPATH")]))
+    os.environ.update(PYTHONPATH=search_path, PEERGLASS_VIEWER=str(ROOT / "viewer"))
     command = [sys.executable, "-m", "pytest", "--nbmake", "--nbmake-timeout=120"]
     for previous, argument in itertools.pairwise(["", *arguments]):
         is_expression = re.fullmatch(r"-[lqsvx]*[km]", previous)
         command += [argument] if is_expression else for_pytest(argument)
-    os.chdir(ROOT)
     # With exec, signals reach pytest itself. Windows would lose the exit code.
     return subprocess.call(command) if os.name == "nt" else os.execv(sys.executable, command)
 
 
 def for_pytest(argument: str) -> list[str]:
-    """Turns a path from the current folder into the one that pytest needs in the root."""
-    name, colons, test = argument.partition("::")
+    """Turns a path in the package into that of its copy, which has the extension beside it."""
+    value = re.sub(r"^--[\w-]+=", "", argument)
+    name, colons, test = value.partition("::")
     if not os.path.exists(name):
         return [argument]
-    file = Path(name).resolve()
-    if file == SOURCES:
-        return ["python/tests", *for_pytest(str(SOURCES / "peerglass"))]
-    if file.is_relative_to(SOURCES / "peerglass"):
-        # Only the copy has the extension beside it.
-        return [f"{LAYOUT / file.relative_to(SOURCES)}{colons}{test}", *DOCTESTS]
-    path = file.relative_to(ROOT) if file.is_relative_to(ROOT) else file
-    return [f"{path.as_posix()}{colons}{test}"]
+    option, file = argument.removesuffix(value), Path(name).resolve()
+    if file == SOURCES and not option:
+        return ["python/tests", *for_pytest("python/peerglass")]
+    # A failed doctest is reported by the path of its copy, so that path works too.
+    for folder in (SOURCES, LAYOUT.resolve()):
+        if file.is_relative_to(folder / "peerglass"):
+            copy = LAYOUT / file.relative_to(folder)
+            # `--deselect` takes only relative paths.
+            path = copy.relative_to(ROOT) if copy.is_relative_to(ROOT) else copy
+            return [f"{option}{path.as_posix()}{colons}{test}", *DOCTESTS]
+    return [argument]
 
 
 def installed_extension() -> Path:

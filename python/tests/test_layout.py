@@ -95,16 +95,35 @@ def test_a_python_without_the_requirements_is_named() -> None:
     assert f"{sys.executable} lacks the packages" in python(*BUILT, code=1).stderr
 
 
-def test_a_path_is_found_from_the_current_folder_and_a_module_runs_its_doctests(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    Path("python/test_a.py").touch()
-    module = PACKAGE.resolve() / "value.py"
+def test_another_folder_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    root = Path.cwd()
     monkeypatch.chdir("python")
-    script = ["-S", f"../{SCRIPT}", "--extension", "../library"]
-    printed = python(*script, "test_a.py::b", "-qk", "peerglass", "peerglass/value.py").stdout
-    assert f" python/test_a.py::b -qk peerglass {module} --doctest-modules " in printed
-    assert f" python/tests {module.parent} --doctest-modules " in python(*script, ".").stdout
+    refused = python("-S", f"../{SCRIPT}", "--extension", "../library", "--basetemp=a", code=1)
+    assert f"Change to {root}" in refused.stderr
+
+
+def test_the_users_pythonpath_follows_the_layout() -> None:
+    Path("pytest.py").write_text("import peerglass, plugin; print(peerglass.VALUE)")
+    Path("site/plugin.py").touch()
+    Path("site/peerglass/__init__.py").write_text("VALUE = 'installed'")
+    assert python(*BUILT, PYTHONPATH="site").stdout == "1\n"
+
+
+@pytest.mark.parametrize(
+    ("given", "passed"),
+    [
+        ("python/peerglass/value.py::a", "COPY/value.py::a --doctest-modules"),
+        ("COPY/value.py::a[b=c]", "COPY/value.py::a[b=c] --doctest-modules"),
+        ("--deselect=./python/peerglass/gone", "--deselect=COPY/gone --doctest-modules"),
+        ("python", "python/tests COPY --doctest-modules"),
+        ("python/peerglass/mistyped.py", "python/peerglass/mistyped.py"),
+        ("-qk python --cov=python library", "-qk python --cov=python library"),
+    ],
+)
+def test_a_part_of_the_package_means_the_doctests_of_its_copy(given: str, passed: str) -> None:
+    printed = python(*BUILT, *given.replace("COPY", PACKAGE.as_posix()).split()).stdout
+    arguments = printed.partition("--ignore-glob")[0].strip().replace(PACKAGE.as_posix(), "COPY")
+    assert arguments == f"1 {NOTEBOOKS} {passed}"
 
 
 @pytest.mark.parametrize("folder", ["site-packages", "checkout"])
