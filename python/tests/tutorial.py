@@ -66,14 +66,16 @@ class Reader(ExitStack):
         server = self.enter_context(self.shell(f"exec {command}"))
         self.servers.append(server)
         self.callback(server.terminate)
-        output = ""
+        # Any text may yet complete a `…`, so only a wrong beginning is known to be final.
+        output, beginning = "", shown.partition("…")[0].strip()
+        print(f"{command}should print\n{shown}and has printed", flush=True)
         for line in server.stdout:
             # If it never matches, this explains the test's timeout.
             print(line, end="", flush=True)
             if code := CODE.search(line):
                 self.code = code[0]
             output += line.replace(self.code, SHOWN_CODE)
-            if matches(shown, output):
+            if matches(shown, output) or not beginning.startswith(output.strip()[: len(beginning)]):
                 break
         return output
 
