@@ -41,7 +41,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
     parser.add_argument("--extension", type=Path, metavar="LIBRARY")
     options, arguments = parser.parse_known_args()
-    # The tests need this folder, and changing to it would give relative paths another meaning.
+    # Changing to the root here would give the user's relative paths another meaning.
     if not ROOT.samefile(os.curdir):
         sys.exit(f"error: the tests run in the repository's root. Change to {ROOT}, and try again.")
     if os.pathsep in str(LAYOUT):
@@ -66,7 +66,7 @@ def main() -> int:
 
 
 def for_pytest(argument: str) -> list[str]:
-    """Turns a path in the package into that of its copy, which has the extension beside it."""
+    """Turns a part of the package into the doctests of its copy, which has the extension."""
     value = re.sub(r"^--[\w-]+=", "", argument)
     name, colons, test = value.partition("::")
     if not os.path.exists(name):
@@ -78,9 +78,9 @@ def for_pytest(argument: str) -> list[str]:
     for folder in (SOURCES, LAYOUT.resolve()):
         if file.is_relative_to(folder / "peerglass"):
             copy = LAYOUT / file.relative_to(folder)
-            # `--deselect` takes only relative paths.
+            # `--deselect` compares the text with ids, which are relative to the root.
             path = copy.relative_to(ROOT) if copy.is_relative_to(ROOT) else copy
-            return [f"{option}{path.as_posix()}{colons}{test}", *DOCTESTS]
+            return [f"{option}{path.as_posix()}{colons}{test}", *([] if option else DOCTESTS)]
     return [argument]
 
 

@@ -114,13 +114,13 @@ def test_the_users_pythonpath_follows_the_layout() -> None:
     [
         ("python/peerglass/value.py::a", "COPY/value.py::a --doctest-modules"),
         ("COPY/value.py::a[b=c]", "COPY/value.py::a[b=c] --doctest-modules"),
-        ("--deselect=./python/peerglass/gone", "--deselect=COPY/gone --doctest-modules"),
+        ("--deselect=./python/peerglass/gone", "--deselect=COPY/gone"),
         ("python", "python/tests COPY --doctest-modules"),
         ("python/peerglass/mistyped.py", "python/peerglass/mistyped.py"),
         ("-qk python --cov=python library", "-qk python --cov=python library"),
     ],
 )
-def test_a_part_of_the_package_means_the_doctests_of_its_copy(given: str, passed: str) -> None:
+def test_only_paths_in_the_package_are_rewritten(given: str, passed: str) -> None:
     printed = python(*BUILT, *given.replace("COPY", PACKAGE.as_posix()).split()).stdout
     arguments = printed.partition("--ignore-glob")[0].strip().replace(PACKAGE.as_posix(), "COPY")
     assert arguments == f"1 {NOTEBOOKS} {passed}"

@@ -50,7 +50,8 @@ def test_each_scenario_of_the_first_tutorial_has_at_most_15_lines() -> None:
     ("steps", "complaint"),
     [
         ("```sh\necho 12\n```\n\n```text\n1\n```", "instead of"),
-        ("leave it running:\n\n```sh\nyes 2\n```\n\n```text\n1 …\n```", "prints\n2\n\ninstead"),
+        # A server's output is read up to its first wrong line.
+        ("leave it running:\n\n```sh\nseq 4\n```\n\n```text\n1\n2\n4\n```", "\n2\n3\n\ninstead"),
         ("```sh\nfalse\ntrue\n```", "fails after"),
         ("```python\nprint()\n```", "does not say what to do"),
         ("Only prose.", "no steps"),

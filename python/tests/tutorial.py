@@ -68,7 +68,7 @@ class Reader(ExitStack):
         self.callback(server.terminate)
         # Any text may yet complete a `…`, so only a wrong beginning is known to be final.
         output, beginning = "", shown.partition("…")[0].strip()
-        print(f"{command}should print\n{shown}and has printed", flush=True)
+        print(f"{command.strip()}\nshould print\n{shown}and has printed", flush=True)
         for line in server.stdout:
             # If it never matches, this explains the test's timeout.
             print(line, end="", flush=True)
