@@ -57,8 +57,7 @@ class GuideReader(Reader):
             elif file := FILE.search(words):
                 (self.folder / file[1]).write_text(block, "utf-8")
             elif words.endswith("leave it running:"):
-                output = self.start(f"{block.strip()} 2>&1", shown)
-                assert matches(shown, output), f"{block}prints\n{output}\ninstead of\n{shown}"
+                self.start(f"{block.strip()} 2>&1", shown)
             elif shown:
                 program = {"python": [sys.executable], "sh": ["sh", "-e"]}[language]
                 yield from self.compare(shlex.join([*program, "-c", block]), shown)

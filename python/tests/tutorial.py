@@ -49,8 +49,10 @@ class Reader(ExitStack):
             assert language == "sh", f"the page does not say what to do with\n{block}"
             if words.endswith("has exited:"):
                 assert all(server.wait() == 0 for server in self.servers)
-            is_server = words.endswith("leave it running:")
-            output = self.start(block, shown) if is_server else self.run(block)
+            if words.endswith("leave it running:"):
+                self.start(block, shown)
+                continue
+            output = self.run(block)
             assert matches(shown, output), f"{block}prints\n{output}\ninstead of\n{shown}"
 
     def run(self, commands: str) -> str:
@@ -62,7 +64,7 @@ class Reader(ExitStack):
             self.folder = Path(last_folder.read().strip())
         return output
 
-    def start(self, command: str, shown: str) -> str:
+    def start(self, command: str, shown: str) -> None:
         server = self.enter_context(self.shell(f"exec {command}"))
         self.servers.append(server)
         self.callback(server.terminate)
@@ -77,7 +79,10 @@ class Reader(ExitStack):
             output += line.replace(self.code, SHOWN_CODE)
             if matches(shown, output) or not beginning.startswith(output.strip()[: len(beginning)]):
                 break
-        return output
+        assert matches(shown, output), (
+            f"{command.strip()}\nhas so far printed\n{output}\ninstead of\n{shown}"
+            "The test now ends it, which may cause further errors."
+        )
 
     def shell(self, *arguments: str) -> subprocess.Popen[str]:
         command = ["sh", "-ec", *arguments]
