@@ -36,6 +36,18 @@ class Course:
     def entries(self) -> list[Path]:
         return sorted(self.top.rglob("*"))
 
+    def exam(self) -> Path:
+        return self.rng.choice([it for it in self.files(SECRET) if it.suffix == ".pdf"])
+
+    def spend_week(self) -> None:
+        if self.rng.random() < 0.2:
+            # With a save in the same week, nothing would tell that it is the same file.
+            exam = self.exam()
+            exam.rename(exam.with_stem(f"test{next(self.names)}x"))
+        else:
+            for _ in range(self.rng.randint(1, 4)):
+                self.change()
+
     def change(self) -> None:
         choice = self.rng.choice
         [key] = {it.parent for it in self.files(SECRET) if it.name == "main.py"}
@@ -53,7 +65,7 @@ class Course:
             case "rename" if entry.is_dir():
                 entry.rename(entry.with_name(name))
             case "archive":
-                exam = choice([it for it in self.files(SECRET) if it.suffix == ".pdf"])
+                exam = self.exam()
                 self.save(exam, SECRET)
                 exam.rename(folder / exam.with_stem(f"{exam.stem}_{name}").name)
                 if choice([True, False]):
@@ -71,5 +83,4 @@ def test_exactly_the_public_files_are_shared_after_any_moves(seed: int, tmp_path
             share = anna.share(course.top, exclude=[] if week else patterns)
             shared = {course.top / it.path for it in anna.contents(share.ticket)}
             assert {it for it in shared if it.is_file()} == set(course.files(PUBLIC)), week
-            for _ in range(course.rng.randint(1, 4)):
-                course.change()
+            course.spend_week()

@@ -2,6 +2,7 @@
 
 #![cfg(unix)]
 
+mod excluding;
 mod hints;
 mod keeping;
 mod moving;

@@ -17,6 +17,15 @@ pub(crate) fn has_wildcard(text: &str) -> bool {
     text.contains(['*', '?', '['])
 }
 
+/// Returns whether `pattern` starts at the shared folder, instead of matching at any depth.
+pub(crate) fn is_anchored(pattern: &str) -> bool {
+    !pattern.starts_with("**/") && pattern.trim_end_matches('/').contains('/')
+}
+
+pub(crate) fn is_negation(pattern: &str) -> bool {
+    pattern.starts_with('!')
+}
+
 /// Returns a test for whether an entry below `root` is left out of a share.
 pub(crate) fn excluder(
     root: &Path,

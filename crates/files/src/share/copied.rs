@@ -1,6 +1,8 @@
 //! Recognises a folder that was moved to another disk, or restored from a backup. Its entries have
 //! new identities there, but keep their modification times.
 
+use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -48,6 +50,26 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
         None => saved.excludes.iter().all(|it| it.0.path() != folder),
     };
     is_new.then(|| originals(folder, saved).find(|it| !it.exists()))?
+}
+
+/// Returns a test for whether an entry has the name, time and size of a sample whose folder is gone.
+/// Only a folder with such an entry can have a [former folder](former_folder).
+pub(super) fn samples_of_missing(saved: &Contents) -> impl Fn(&Path) -> bool + use<> {
+    let mut samples = BTreeMap::<OsString, Vec<_>>::new();
+    for (entry, sample) in &saved.times {
+        let entry = entry.path();
+        if let Some((folder, name)) = entry.parent().zip(entry.file_name())
+            && !folder.exists()
+        {
+            samples.entry(name.to_owned()).or_default().push(*sample);
+        }
+    }
+    move |entry| {
+        let similar = entry.file_name().and_then(|it| samples.get(it));
+        similar.is_some_and(|all| {
+            time_and_size(entry).is_some_and(|found| all.iter().any(|it| is_same(*it, found)))
+        })
+    }
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

@@ -1,7 +1,5 @@
 //! The exclude patterns of a folder, which persist until the user lifts them. Otherwise, a single
 //! command without them would disclose the files that they kept private.
-//!
-//! A mistaken pattern discloses them too, so the patterns are checked before anything is served.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -10,25 +8,28 @@ use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
-use super::copied::{former_folder, missing_namesake, originals, remember_times};
+use super::copied::{
+    former_folder, missing_namesake, originals, remember_times, samples_of_missing,
+};
 use super::listing::Omitted;
-use super::moved::{following_moves, remember};
-use super::walk::has_entry;
+use super::mistakes::{self, warn_of_unused_exceptions};
+use super::moved::{Followed, following_moves};
+use super::remembered::remember;
 use crate::data_dir::DataDir;
-use crate::error::{Code, Error};
+use crate::error::Error;
 use crate::options::share::ShareOptions;
-use crate::patterns::{check_excludes, excluder, has_wildcard};
+use crate::patterns::{excluder, has_wildcard, is_anchored, is_negation, literal};
 use crate::raw_path::RawPath;
 use crate::report::Reporter;
 use crate::requests::ShareRequest;
 use crate::saved::{Contents, Saved};
 use crate::stores::{overlap, resolved};
-use crate::text::name;
+use crate::text::{name, name_some};
 
 /// The pattern that drops the saved ones.
-const INCLUDE_ALL: &str = "!*";
+pub(super) const INCLUDE_ALL: &str = "!*";
 /// Patterns apply only to what is inside the paths of a command.
-const NAMED: &str = "but it is shared now, because you have named it";
+pub(super) const NAMED: &str = "but it is shared now, because you have named it";
 /// The maximum number of folders whose patterns follow them when they are renamed.
 const MAX_IDENTITIES: usize = 256;
 
@@ -56,30 +57,9 @@ impl Excludes {
             Err(why) if given.is_empty() && paths.iter().any(|it| it.is_dir()) => return Err(why),
             saved => saved.unwrap_or(Self(Contents::default())),
         };
-        if given.is_empty() {
-            return Ok(saved);
-        }
-        check_nesting(paths)?;
-        for path in paths {
-            check_excludes(path, given)?;
-            let named = location(path);
-            let mut specific = given.clone();
-            // For a folder, `*` means its entries.
-            specific.retain(|it| !(path.is_dir() && matches_every_name(it)));
-            if excluder(named.parent().unwrap_or(&named), &specific)?(&named, path.is_dir()) {
-                dir.reporter
-                    .warn(format_args!("--exclude matches {}, {NAMED}", name(path)));
-            }
-        }
-        let is_public = options.publish || options.findable || options.listed;
-        for pattern in given.iter().filter(|it| !is_negation(it) || has_lines(it)) {
-            let is_known = paths.iter().any(|path| saved.of(path).contains(pattern));
-            if (!is_known || is_suspect(pattern)) && !matches_any(paths, pattern)? {
-                // What a known pattern excluded may have been deleted since.
-                let is_mistake = has_lines(pattern) || !is_known && is_anchored(pattern);
-                // Other peers could fetch the share before the user has read a warning.
-                report_unmatched(pattern, is_public && is_mistake, &dir.reporter)?;
-            }
+        if !given.is_empty() {
+            let known = Vec::from_iter(paths.iter().flat_map(|path| saved.of(path)));
+            mistakes::check(paths, options, &known, &dir.reporter)?;
         }
         Ok(saved)
     }
@@ -111,36 +91,9 @@ impl Excludes {
             self.warn_of_missing_namesake(path, given, reporter);
         }
         let followed = following_moves(&top, &saved, &self.0)?;
-        let earlier = followed.patterns;
-        for pattern in earlier
-            .iter()
-            .filter(|it| !is_negation(it) && !saved.contains(it))
-        {
-            reporter.warn(format_args!(
-                "{} gets the pattern {}, because something excluded seems to have moved there: \
-                 --exclude {} shares all that it matches",
-                name(path),
-                one_line(pattern),
-                word(format!("!{pattern}"))
-            ));
-        }
-        warn_of_unused_exceptions(path, &earlier, given, reporter)?;
-        let patterns = merge(&earlier, given);
-        let excludes = excluder(&top, &patterns)?;
-        let shown = |it: &Path| name(it.strip_prefix(&top).unwrap_or(it)).to_string();
-        for (old, new) in &followed.lost {
-            let fate = match new {
-                Some(new) if excludes(new, false) => continue,
-                Some(new) => format!("is now {}", shown(new)),
-                None => "is gone, or has another name".to_owned(),
-            };
-            reporter.warn(format_args!(
-                "the excluded {} {fate}: if it is still private, share {} again with an --exclude \
-                 for its new name",
-                shown(old),
-                name(path)
-            ));
-        }
+        warn_of_unused_exceptions(path, &followed.patterns, given, reporter)?;
+        let patterns = merge(&followed.patterns, given);
+        warn_of_moves(path, &followed, &saved, &patterns, reporter)?;
         Ok(patterns)
     }
 
@@ -203,15 +156,18 @@ impl Excludes {
         all
     }
 
-    /// Returns whether `folder` was shared with patterns, at any path.
-    pub(super) fn recognizes(&self, folder: &Path) -> bool {
-        let known = &self.0.identities;
-        let has_moved = || {
-            missing_namesake(folder, &self.0).is_some() && former_folder(folder, &self.0).is_some()
-        };
-        !known.is_empty()
-            && (lasting_identity(folder).is_some_and(|id| known.iter().any(|it| it.1 == id))
-                || has_moved())
+    /// Returns a function for a walk. Given an entry and whether it is a directory, it returns the
+    /// folder that this shows to have been shared with patterns, at any path.
+    pub(super) fn recognizer(&self) -> impl Fn(&Path, bool) -> Option<PathBuf> {
+        let known = BTreeSet::from_iter(self.0.identities.iter().map(|it| &it.1));
+        let is_sample = samples_of_missing(&self.0);
+        move |entry, is_directory| {
+            let is_known = || lasting_identity(entry).is_some_and(|it| known.contains(&it));
+            match is_directory && !known.is_empty() && is_known() {
+                true => Some(resolved(entry)),
+                false => entry.parent().filter(|_| is_sample(entry)).map(resolved),
+            }
+        }
     }
 
     /// Returns those `relatives` of `path` that have patterns, with their patterns, unless the
@@ -251,10 +207,58 @@ impl Excludes {
     }
 }
 
+/// Says how the `saved` patterns of `path` have `followed` its entries, and which entries the
+/// `chosen` ones may miss.
+fn warn_of_moves(
+    path: &Path,
+    followed: &Followed,
+    saved: &[String],
+    chosen: &[String],
+    reporter: &Reporter,
+) -> Result<(), Error> {
+    let is_new = |it: &&String| !is_negation(it) && !saved.contains(it) && chosen.contains(it);
+    for pattern in followed.patterns.iter().filter(is_new) {
+        reporter.warn(format_args!(
+            "{} gets the pattern {}, because something excluded seems to have moved there: \
+             --exclude {} shares all that it matches",
+            name(path),
+            one_line(pattern),
+            word(format!("!{pattern}"))
+        ));
+    }
+    let top = resolved(path);
+    let excludes = excluder(&top, chosen)?;
+    let subpath = |it: &Path| it.strip_prefix(&top).unwrap_or(it).to_owned();
+    for (old, new) in followed
+        .released
+        .iter()
+        .filter(|it| !excludes(&it.1, false))
+    {
+        reporter.warn(format_args!(
+            "the excluded {} is now {}, which no pattern matches: if it is still private, share {} \
+             again with --exclude {}",
+            name(&subpath(old)),
+            name(&subpath(new)),
+            name(path),
+            word(literal(&subpath(new)))
+        ));
+    }
+    if let all @ 1.. = followed.lost.len() {
+        let names = followed.lost.iter();
+        reporter.warn(format_args!(
+            "something excluded is gone, or has another name ({}): if it is still in {}, share \
+             that again with an --exclude for the new name",
+            name_some(names.map(|it| subpath(it).display().to_string()), all),
+            name(path)
+        ));
+    }
+    Ok(())
+}
+
 /// Appends the patterns `given` to the `saved` ones. The last pattern that matches decides, so a
 /// repeated exception takes along the exclusions that were added after it, unless the command
 /// orders them itself, or does nothing but name entries to lift.
-fn merge(saved: &[String], given: &[String]) -> Vec<String> {
+pub(super) fn merge(saved: &[String], given: &[String]) -> Vec<String> {
     let is_lifting = given.iter().all(|it| {
         let rule = it.strip_prefix('!').filter(|it| !has_wildcard(it));
         rule.is_some_and(|rule| is_anchored(rule) || saved.iter().any(|it| it == rule))
@@ -315,117 +319,4 @@ pub(super) fn excludes_any(patterns: &[String]) -> bool {
 
 fn includes_all(patterns: &[String]) -> bool {
     patterns.iter().any(|it| it == INCLUDE_ALL)
-}
-
-/// Fails if one of `paths` is inside another. The shell turns an unquoted pattern into one pattern
-/// and further paths, which would be shared.
-fn check_nesting(paths: &[&Path]) -> Result<(), Error> {
-    let locations = Vec::from_iter(paths.iter().map(|path| location(path)));
-    for outer in paths.iter().filter(|path| path.is_dir()) {
-        let top = resolved(outer);
-        let is_inside = |canonical: &PathBuf| *canonical != top && canonical.starts_with(&top);
-        if let Some(inner) = locations.iter().position(is_inside) {
-            let why = format!(
-                "it is inside {}, as if the shell had expanded a pattern of --exclude: quote the \
-                 pattern",
-                name(outer)
-            );
-            let doing = format!("share {}", name(paths[inner]));
-            return Err(Error::new(Code::Usage, doing, why));
-        }
-    }
-    Ok(())
-}
-
-/// Resolves `path`, except for a symbolic link at its end.
-fn location(path: &Path) -> PathBuf {
-    match (path.parent(), path.file_name()) {
-        (Some(parent), Some(last)) => resolved(&Path::new(".").join(parent)).join(last),
-        _ => resolved(path),
-    }
-}
-
-/// Returns whether `pattern` matches an entry below one of `paths`, even one that is left out for
-/// another reason.
-fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
-    for path in paths {
-        if has_entry(path, |_, _| false, excluder(path, &[pattern.to_owned()])?)? {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-/// Warns of each exception among the patterns `given` that neither lifts one of the `earlier`
-/// patterns, nor brings an excluded entry of `path` back.
-fn warn_of_unused_exceptions(
-    path: &Path,
-    earlier: &[String],
-    given: &[String],
-    reporter: &Reporter,
-) -> Result<(), Error> {
-    let mut exclusions = [earlier, given].concat();
-    exclusions.retain(|it| !is_negation(it));
-    for exception in given
-        .iter()
-        .filter(|it| is_negation(it) && *it != INCLUDE_ALL)
-    {
-        if earlier.iter().any(|it| *it == exception[1..]) {
-            continue;
-        }
-        let without = excluder(path, &exclusions)?;
-        let with = excluder(
-            path,
-            &[&exclusions[..], std::slice::from_ref(exception)].concat(),
-        )?;
-        let is_back = |entry: &Path, is_directory: bool| {
-            without(entry, is_directory) && !with(entry, is_directory)
-        };
-        if !has_entry(path, excluder(path, &merge(earlier, given))?, is_back)? {
-            reporter.warn(format_args!(
-                "the pattern {exception:?} has no effect on {}: it must match what an earlier \
-                 pattern of this share excludes, and not be inside an excluded folder (lift the \
-                 folder's pattern by repeating it after a `!`, and exclude 'FOLDER/*' instead)",
-                name(path)
-            ));
-        }
-    }
-    Ok(())
-}
-
-/// Says that `pattern` matches nothing, in an error if it `is_refused`.
-fn report_unmatched(pattern: &str, is_refused: bool, reporter: &Reporter) -> Result<(), Error> {
-    let advice = has_lines(pattern).then_some("give each of its lines an --exclude of its own");
-    if is_refused {
-        let advice = advice.unwrap_or("correct it, or create what it is meant to exclude");
-        let why = format!("it matches nothing: {advice}");
-        return Err(Error::new(Code::Usage, format!("exclude {pattern:?}"), why));
-    }
-    reporter.warn(format_args!(
-        "the pattern {pattern:?} matches nothing: {}",
-        advice.unwrap_or("check it if files were meant to stay private")
-    ));
-    Ok(())
-}
-
-/// Returns whether `pattern` is probably a mistake if it matches nothing, unlike `*.tmp`.
-fn is_suspect(pattern: &str) -> bool {
-    has_lines(pattern) || is_anchored(pattern)
-}
-
-fn has_lines(pattern: &str) -> bool {
-    pattern.trim().contains(['\n', '\r'])
-}
-
-/// Returns whether `pattern` starts at the shared folder, instead of matching at any depth.
-fn is_anchored(pattern: &str) -> bool {
-    !pattern.starts_with("**/") && pattern.trim_end_matches('/').contains('/')
-}
-
-fn matches_every_name(pattern: &str) -> bool {
-    pattern.contains('*') && pattern.trim_matches(['*', '/']).is_empty()
-}
-
-fn is_negation(pattern: &str) -> bool {
-    pattern.starts_with('!')
 }

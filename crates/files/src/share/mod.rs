@@ -3,12 +3,14 @@
 mod copied;
 mod excludes;
 mod listing;
+mod mistakes;
 mod moved;
 mod names;
 mod once;
 mod others;
 pub(crate) mod outcome;
 pub(crate) mod plan;
+mod remembered;
 mod walk;
 
 use std::collections::BTreeSet;
@@ -78,13 +80,13 @@ impl ShareRequest {
         // Measuring also finds renamed folders. A search of its own would slow down every share
         // after such a folder is deleted, because that looks like a rename.
         let (excludes, mut found) = (request.excluder(path)?, BTreeSet::new());
+        let recognize = saved.recognizer();
         request.bytes = walk(path, options.hidden, |entry, is_directory| {
             let is_excluded = excludes(entry, is_directory);
-            if is_directory && !is_excluded && saved.recognizes(entry) {
-                found.insert(resolved(entry));
-            }
+            found.extend(recognize(entry, is_directory && !is_excluded));
             is_excluded
         })?;
+        found.remove(&resolved(path));
         let renamed = saved.inherit(path, &(&found - &relatives), &options.exclude, reporter)?;
         if !renamed.is_empty() {
             request.inherited.extend(renamed);

@@ -1,93 +1,31 @@
 //! Keeps an excluded entry excluded after it has moved to where no pattern matches it.
+//!
+//! A folder, and a file that a pattern names exactly, stay excluded under any name. A wildcard is
+//! about names, so its file is followed only while it keeps its name: programs rename `a.tmp` to
+//! `a.pdf`, and scripts `draft-1.pdf` to `1.pdf`, in order to publish it.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use peerglass_store::internal::{lasting_identity, under};
+use peerglass_store::internal::lasting_identity;
 
 use super::copied::former_folder;
-use super::listing::Omitted;
 use super::names::Name;
+use super::remembered::{relocate_entries, renamed_from};
 use super::walk::walk;
 use crate::error::Error;
 use crate::patterns::{excluder, has_wildcard, literal};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
-use crate::stores::overlap;
-
-/// Records what identifies the entries that the share of `top` has excluded, and their folders.
-/// What it knew of the entries below the folders that it could not read stays.
-pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], omitted: &Omitted) {
-    let Omitted {
-        excluded,
-        namesakes,
-        unread,
-    } = omitted;
-    if let Some(former) = renamed_from(top, saved) {
-        relocate_entries(saved, &former, top);
-    }
-    let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(it)));
-    // A share above or below may still exclude what this one includes.
-    let others = Vec::from_iter(saved.excludes.iter().filter_map(|(folder, patterns)| {
-        let folder = Some(folder.path()).filter(|it| it != top && overlap(it, top))?;
-        excluder(&folder, patterns).ok()
-    }));
-    let own = excluder(top, patterns).ok();
-    let stays = |entry: &RawPath| {
-        let entry = entry.path();
-        let Ok(subpath) = entry.strip_prefix(top) else {
-            return true;
-        };
-        let is_directory = !entry.is_file();
-        let is_own =
-            new.contains(&entry) || own.as_ref().is_some_and(|it| it(&entry, is_directory));
-        unread.iter().any(|it| subpath.starts_with(it))
-            || !is_own && others.iter().any(|it| it(&entry, is_directory))
-    };
-    saved.excluded.retain(|(entry, _)| stays(entry));
-    (saved.namesakes).retain(|it| it.path().parent() != Some(top));
-    (saved.namesakes).extend(namesakes.iter().map(|it| RawPath::of(&top.join(it))));
-    let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
-    (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
-    let named = patterns
-        .iter()
-        .map(|it| top.join(it.trim_start_matches(['!', '/'])));
-    let paths = Vec::from_iter(saved.excluded.iter().map(|it| it.0.path()).chain(named));
-    let mut parents = BTreeSet::from_iter(paths.iter().flat_map(|it| it.ancestors().skip(1)));
-    parents.retain(|it| it.starts_with(top));
-    let present = Vec::from_iter(parents.iter().copied().filter_map(identified));
-    saved.parents.retain(|(folder, identity)| {
-        // A folder that has left the share may come back under another name.
-        let folder = folder.path();
-        let is_away = parents.contains(&*folder) && !folder.exists();
-        !folder.starts_with(top) || is_away && present.iter().all(|it| it.1 != *identity)
-    });
-    saved.parents.extend(present);
-}
-
-/// Returns the path at which the folder `top` was last shared with patterns.
-fn renamed_from(top: &Path, saved: &Contents) -> Option<PathBuf> {
-    let (identity, all) = (lasting_identity(top)?, &saved.identities);
-    let same = all.iter().find(|it| it.1 == identity)?;
-    // What is known of that path is of the folder that was last shared there.
-    (all.iter().rfind(|it| it.0 == same.0) == Some(same)).then(|| same.0.path())
-}
-
-/// Moves what is known of the entries of the folder `former` to `top`.
-fn relocate_entries(saved: &mut Contents, former: &Path, top: &Path) {
-    let identified = saved.excluded.iter_mut().chain(&mut saved.parents);
-    for path in identified.map(|it| &mut it.0).chain(&mut saved.namesakes) {
-        if let Ok(subpath) = path.path().strip_prefix(former) {
-            *path = RawPath::of(&under(top, subpath));
-        }
-    }
-}
 
 /// What has become of the exclusions of a folder.
 pub(super) struct Followed {
     pub(super) patterns: Vec<String>,
-    /// The excluded entries that were not followed, each with its new path if that is known.
-    pub(super) lost: Vec<(PathBuf, Option<PathBuf>)>,
+    /// The old and new paths of the files that have left their wildcard by a rename.
+    pub(super) released: Vec<(PathBuf, PathBuf)>,
+    /// The entries that were not found, and may be in the share under other names.
+    pub(super) lost: Vec<PathBuf>,
 }
 
 /// Extends `patterns` to the entries of `folder` that were excluded at another path, or
@@ -101,85 +39,161 @@ pub(super) fn following_moves(
     if let Some(former) = renamed_from(folder, &saved).or_else(|| former_folder(folder, &saved)) {
         relocate_entries(&mut saved, &former, folder);
     }
-    let [entries, parents] = [&saved.excluded, &saved.parents].map(|it| departed(folder, it));
-    let mut lost = Vec::new();
-    if entries.is_empty() && parents.is_empty() {
-        let patterns = patterns.to_vec();
-        return Ok(Followed { patterns, lost });
+    let mut search = Search::new(folder, patterns, &saved)?;
+    if !search.entries.is_empty() || !search.parents.is_empty() {
+        walk(folder, true, |entry, is_directory| {
+            search.excludes(entry, is_directory)
+        })?;
     }
-    let excludes = excluder(folder, patterns)?;
-    // Namesakes are known only within the share whose patterns have excluded an entry.
-    let own = entries
-        .iter()
-        .map(|(at, _)| at)
-        .filter(|at| excludes(at, true));
-    let own = Vec::from_iter(own.map(|at| (Name::of(at), at.symlink_metadata().is_err())));
-    let mut namesakes = Vec::from_iter(saved.namesakes.iter().map(RawPath::path));
-    namesakes.retain(|it| it.parent().is_some_and(|share| share.starts_with(folder)));
-    let namesakes = BTreeSet::from_iter(namesakes.iter().map(|it| it.file_name()));
-    let (mut found, mut renames) = (Vec::new(), Vec::<(PathBuf, PathBuf)>::new());
-    walk(folder, true, |entry, is_directory| {
-        if excludes(entry, is_directory) {
-            return true;
-        }
-        let name = Name::of(entry);
-        let identity = (is_directory || !entries.is_empty())
+    Ok(Followed {
+        patterns: search.extend(folder, patterns)?,
+        lost: search.lost(),
+        released: search.released,
+    })
+}
+
+/// Paths at which entries were, with their identities.
+type Departed = Vec<(PathBuf, Vec<u8>)>;
+type Matcher = Box<dyn Fn(&Path, bool) -> bool + Send + Sync>;
+
+/// A search of one folder for the excluded entries that have left their paths.
+struct Search {
+    matches: Matcher,
+    /// The same for the patterns without a wildcard.
+    matches_exactly: Matcher,
+    entries: Departed,
+    /// The folders above excluded entries.
+    parents: Departed,
+    /// The names of those `entries` that the folder's own patterns have excluded, and whether their
+    /// paths are free now.
+    names: Vec<(Name, bool)>,
+    /// The similar names that were shared already.
+    namesakes: BTreeSet<OsString>,
+    /// The entries that need a new pattern, and whether each is a directory.
+    found: Vec<(PathBuf, bool)>,
+    /// The old and new paths of `parents`.
+    renames: Vec<(PathBuf, PathBuf)>,
+    released: Vec<(PathBuf, PathBuf)>,
+    /// The `entries` whose fate is known.
+    explained: BTreeSet<PathBuf>,
+    shared_extensions: BTreeSet<OsString>,
+}
+
+impl Search {
+    fn new(folder: &Path, patterns: &[String], saved: &Contents) -> Result<Self, Error> {
+        let matches = excluder(folder, patterns)?;
+        let exact = Vec::from_iter(patterns.iter().filter(|it| !has_wildcard(it)).cloned());
+        let entries = departed(folder, &saved.excluded);
+        // Namesakes are known only within the share whose patterns have excluded an entry.
+        let own = entries.iter().filter(|(at, _)| matches(at, true));
+        let names = own.map(|(at, _)| (Name::of(at), at.symlink_metadata().is_err()));
+        let namesakes = saved.namesakes.iter().map(RawPath::path);
+        let namesakes = namesakes
+            .filter(|it| it.parent().is_some_and(|share| share.starts_with(folder)))
+            .filter_map(|it| Some(it.file_name()?.to_owned()));
+        Ok(Self {
+            names: names.collect(),
+            namesakes: namesakes.collect(),
+            matches: Box::new(matches),
+            matches_exactly: Box::new(excluder(folder, &exact)?),
+            entries,
+            parents: departed(folder, &saved.parents),
+            found: Vec::new(),
+            renames: Vec::new(),
+            released: Vec::new(),
+            explained: BTreeSet::new(),
+            shared_extensions: BTreeSet::new(),
+        })
+    }
+
+    /// Decides on the next `entry` of a walk, which visits a folder before its entries.
+    fn excludes(&mut self, entry: &Path, is_directory: bool) -> bool {
+        let identity = (is_directory || !self.entries.is_empty())
             .then(|| lasting_identity(entry))
             .flatten();
-        let old_path = |all: &[(PathBuf, Vec<u8>)]| {
+        let old_path = |all: &Departed| {
             let same = all.iter().find(|(_, it)| identity.as_ref() == Some(it));
             same.map(|(at, _)| at.clone())
         };
-        let former = old_path(&entries);
-        let has_moved =
-            (former.as_ref()).is_some_and(|at| is_directory || Name::of(at).is_kept_in(&name));
-        // An editor saves a file as a new one, so only its name or folder tells where it was.
-        let has_its_name = !namesakes.contains(&entry.file_name())
-            && own.iter().any(|(old, has_vanished)| match *old == name {
-                true => *has_vanished,
-                false => !is_directory && old.resembles(&name),
-            });
-        let has_moved_along = renames.iter().any(|(old, new)| {
-            (entry.strip_prefix(new)).is_ok_and(|below| excludes(&old.join(below), is_directory))
-        });
-        renames.extend(old_path(&parents).map(|old| (old, entry.to_owned())));
-        let is_excluded = has_moved || has_its_name || has_moved_along;
+        let (former, former_parent) = (old_path(&self.entries), old_path(&self.parents));
+        self.explained.extend(former.clone());
+        if (self.matches)(entry, is_directory) {
+            return true;
+        }
+        let name = Name::of(entry);
+        let is_followed = |old: &PathBuf| {
+            is_directory || (self.matches_exactly)(old, false) || Name::of(old).is_kept_in(&name)
+        };
+        let is_excluded = former.as_ref().is_some_and(is_followed)
+            || self.has_excluded_name(entry, &name, is_directory)
+            || self.has_moved_along(entry, is_directory);
+        (self.renames).extend(former_parent.map(|old| (old, entry.to_owned())));
         if is_excluded {
-            found.push((entry.to_owned(), is_directory));
+            self.found.push((entry.to_owned(), is_directory));
         } else {
-            lost.extend(former.map(|old| (old, Some(entry.to_owned()))));
+            (self.released).extend(former.map(|old| (old, entry.to_owned())));
+            (self.shared_extensions).extend(entry.extension().map(OsString::from));
         }
         is_excluded
-    })?;
-    if found.is_empty() && renames.is_empty() && lost.is_empty() {
-        // What only a wildcard matches, such as `*.tmp`, comes and goes all the time.
-        let exact = Vec::from_iter(patterns.iter().filter(|it| !has_wildcard(it)).cloned());
-        let is_named = excluder(folder, &exact)?;
-        let mut paths = entries.into_iter().map(|(at, _)| at);
-        let gone = paths.find(|at| at.symlink_metadata().is_err() && is_named(at, true));
-        lost.extend(gone.map(|at| (at, None)));
     }
-    let spelling = |path: &Path| path.strip_prefix(folder).ok().map(literal);
-    let renames = renames
-        .iter()
-        .flat_map(|it| spelling(&it.0).zip(spelling(&it.1)));
-    let renames = Vec::from_iter(renames);
-    let mut all = Vec::new();
-    for pattern in patterns {
-        all.push(pattern.clone());
-        // The last pattern that matches decides, so each keeps its place in the order.
-        let new = renames
-            .iter()
-            .filter_map(|(from, to)| relocated(pattern, from, to));
-        all.extend(BTreeSet::from_iter(new.filter(|it| !patterns.contains(it))));
+
+    /// An editor saves a file as a new one, so only its name or folder tells where it was.
+    fn has_excluded_name(&self, entry: &Path, name: &Name, is_directory: bool) -> bool {
+        let is_similar = |(old, has_vanished): &(Name, bool)| match old == name {
+            true => *has_vanished,
+            false => !is_directory && old.resembles(name),
+        };
+        let is_known = |it| self.namesakes.contains(it);
+        !entry.file_name().is_some_and(is_known) && self.names.iter().any(is_similar)
     }
-    let is_covered = excluder(folder, &all)?;
-    found.retain(|(entry, is_directory)| !is_covered(entry, *is_directory));
-    all.extend(found.iter().filter_map(|(entry, _)| spelling(entry)));
-    Ok(Followed {
-        patterns: all,
-        lost,
-    })
+
+    fn has_moved_along(&self, entry: &Path, is_directory: bool) -> bool {
+        self.renames.iter().any(|(old, new)| {
+            let below = entry.strip_prefix(new);
+            below.is_ok_and(|it| (self.matches)(&old.join(it), is_directory))
+        })
+    }
+
+    /// Returns `patterns` with those for what was found in `folder`.
+    fn extend(&self, folder: &Path, patterns: &[String]) -> Result<Vec<String>, Error> {
+        let spelling = |path: &Path| path.strip_prefix(folder).ok().map(literal);
+        let renames = self.renames.iter();
+        let renames = Vec::from_iter(renames.flat_map(|it| spelling(&it.0).zip(spelling(&it.1))));
+        let mut all = Vec::new();
+        for pattern in patterns {
+            all.push(pattern.clone());
+            // The last pattern that matches decides, so each keeps its place in the order.
+            let new = renames
+                .iter()
+                .filter_map(|(from, to)| relocated(pattern, from, to));
+            all.extend(BTreeSet::from_iter(new.filter(|it| !patterns.contains(it))));
+        }
+        let is_covered = excluder(folder, &all)?;
+        let uncovered = self.found.iter().filter(|it| !is_covered(&it.0, it.1));
+        all.extend(uncovered.filter_map(|(entry, _)| spelling(entry)));
+        Ok(all)
+    }
+
+    fn lost(&self) -> Vec<PathBuf> {
+        let found = Vec::from_iter(self.found.iter().map(|(entry, _)| Name::of(entry)));
+        let is_found = |at: &Path| {
+            let name = Name::of(at);
+            let has_moved_along = |(old, new): &(PathBuf, PathBuf)| {
+                at.strip_prefix(old).is_ok_and(|it| new.join(it).exists())
+            };
+            self.explained.contains(at)
+                || found.iter().any(|it| name.resembles(it))
+                || self.renames.iter().any(has_moved_along)
+        };
+        // Files such as `*.tmp` come and go all the time, but no shared file is of their type.
+        let may_be_shared = |at: &Path| {
+            let is_shared = |it| self.shared_extensions.contains(it);
+            (self.matches_exactly)(at, true) || at.extension().is_some_and(is_shared)
+        };
+        let mut lost = Vec::from_iter(self.entries.iter().map(|(at, _)| at.clone()));
+        lost.retain(|at| at.symlink_metadata().is_err() && may_be_shared(at) && !is_found(at));
+        lost
+    }
 }
 
 /// Returns `pattern` for the folder `to`, if it is for the entries of the folder `from`.
@@ -190,7 +204,7 @@ fn relocated(pattern: &str, from: &str, to: &str) -> Option<String> {
 }
 
 /// Returns those of the `known` entries below `folder` that are no longer at their paths.
-fn departed(folder: &Path, known: &[(RawPath, Vec<u8>)]) -> Vec<(PathBuf, Vec<u8>)> {
+fn departed(folder: &Path, known: &[(RawPath, Vec<u8>)]) -> Departed {
     let mut all = Vec::from_iter(known.iter().map(|(at, it)| (at.path(), it.clone())));
     all.retain(|(at, it)| at.starts_with(folder) && lasting_identity(at).as_ref() != Some(it));
     all

@@ -1,0 +1,320 @@
+//! Excluded files and their folders that are moved between two shares.
+
+use std::fs::{self, rename};
+
+use super::moving::update;
+use super::publishing::publish_to;
+use super::{node, share};
+use crate::support::Home;
+
+#[test]
+fn an_excluded_file_that_is_saved_anew_and_moved_is_known_by_its_name() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for path in ["exam", "key/main.py", "week/main.py"] {
+        teacher.write(&format!("course/{path}"), "1");
+    }
+    let bytes = |patterns: &[&str]| {
+        let shared = share(&teacher, &[&["course"], patterns].concat()).fine();
+        shared.json()["bytes"].clone()
+    };
+    assert_eq!(bytes(&["--exclude=/exam", "--exclude=/key/main.py"]), 1);
+    teacher.write("course/week/exam", "secret");
+    for path in ["course/exam", "course/key/main.py"] {
+        fs::remove_file(teacher.path(path)).unwrap();
+    }
+    assert_eq!(bytes(&[]), 1);
+    assert_eq!(bytes(&[]), 1);
+    assert_eq!(bytes(&["--exclude=!/week/exam"]), 7);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn disks_that_were_made_together_have_patterns_of_their_own() {
+    use crate::full_disk::{Small, WHY};
+    let teacher = Home::new();
+    let names = ["a", "b", "c"];
+    let paths = names.map(|it| teacher.path(it));
+    let Some(_disks) = Small::mount_at_once(&paths) else {
+        return test_support::skip(WHY);
+    };
+    let _daemon = node(&teacher, &[]);
+    for disk in names {
+        for file in names {
+            teacher.write(&format!("{disk}/{file}"), "1");
+        }
+        let shared = share(&teacher, &[disk, "--exclude", disk]).fine();
+        assert_eq!(shared.json()["bytes"], 2, "{disk}");
+    }
+}
+
+#[test]
+fn the_patterns_of_a_renamed_folder_keep_their_order() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/week/1/sheet.pdf", "1");
+    teacher.write("course/week/1/solution.pdf", "secret");
+    teacher.write("course/week/1/key", "secret");
+    let patterns = ["*.pdf", "!/week/**/*.pdf", "solution*", "/week/1/key"];
+    let flags = patterns.into_iter().flat_map(|it| ["--exclude", it]);
+    share(&teacher, &Vec::from_iter(flags.chain(["course"]))).fine();
+    rename(teacher.path("course/week"), teacher.path("course/first")).unwrap();
+    let shared = share(&teacher, &["course"]).fine();
+    assert_eq!(shared.json()["bytes"], 1);
+    assert_eq!(shared.err.matches("gets the pattern").count(), 1);
+}
+
+#[test]
+fn a_pattern_follows_its_folder_without_a_match_and_after_an_absence() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/week/sheet", "1");
+    share(&teacher, &["course", "--exclude=/week/*.key"]).fine();
+    rename(teacher.path("course/week"), teacher.path("away")).unwrap();
+    share(&teacher, &["course"]).fine();
+    teacher.write("away/1.key", "secret");
+    rename(teacher.path("away"), teacher.path("course/first")).unwrap();
+    assert_eq!(share(&teacher, &["course"]).json()["bytes"], 1);
+    share(&teacher, &["course", "--exclude=!/first/*.key"]).fine();
+    assert_eq!(share(&teacher, &["course"]).json()["bytes"], 7);
+}
+
+#[test]
+fn only_a_copy_that_replaces_a_folder_gets_its_patterns() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/sheet", "1");
+    teacher.write("course/key/a", "secret");
+    share(&teacher, &["course", "--exclude=key"]).fine();
+    for copy in ["staff", "restored"] {
+        let paths = ["course", copy].map(|it| teacher.path(it));
+        let copied = std::process::Command::new("cp")
+            .arg("-pR")
+            .args(paths)
+            .status();
+        assert!(copied.unwrap().success());
+    }
+    teacher.write("next/course/key/a", "public!");
+    let bytes = |arguments: &[&str]| share(&teacher, arguments).fine().json()["bytes"].clone();
+    assert_eq!(bytes(&["staff"]), 7);
+    fs::remove_dir_all(teacher.path("course")).unwrap();
+    assert_eq!(bytes(&["staff"]), 7);
+    for is_first in [true, false] {
+        let shared = share(&teacher, &["next/course"]).fine();
+        assert_eq!(shared.json()["bytes"], 7);
+        assert_eq!(shared.err.contains("does not get the patterns"), is_first);
+    }
+    assert_eq!(bytes(&["restored"]), 1);
+    assert_eq!(bytes(&["restored", "--exclude=!*"]), 7);
+    rename(teacher.path("restored"), teacher.path("renamed")).unwrap();
+    assert_eq!(bytes(&["renamed"]), 7);
+}
+
+#[test]
+fn share_says_once_that_a_file_which_was_excluded_by_name_is_gone() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    let files = ["course/a.tmp", "course/exam"];
+    for file in files {
+        teacher.write(file, "1");
+    }
+    share(&teacher, &["course", "--exclude=*.tmp", "--exclude=/exam"]).fine();
+    let is_told = || share(&teacher, &["course"]).fine().err.contains("is gone");
+    for file in files {
+        fs::remove_file(teacher.path(file)).unwrap();
+        assert_eq!(is_told(), file == "course/exam");
+    }
+    assert!(!is_told());
+}
+
+#[test]
+fn share_names_each_excluded_file_that_may_be_shared_under_another_name() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for file in [
+        "1-key.pdf",
+        "2-key.pdf",
+        "3-key.pdf",
+        "exam.pdf",
+        "old/sheet.pdf",
+    ] {
+        teacher.write(&format!("course/{file}"), "1");
+    }
+    let patterns = ["--exclude=*-key.pdf", "--exclude=/exam.pdf"];
+    share(&teacher, &[&["course"], &patterns[..]].concat()).fine();
+    teacher.write("course/1-answers.pdf", "saved anew");
+    for file in ["course/1-key.pdf", "course/2-key.pdf"] {
+        fs::remove_file(teacher.path(file)).unwrap();
+    }
+    for file in ["3-key.pdf", "exam.pdf"] {
+        let [old, new] = ["course", "course/old"].map(|it| teacher.path(it).join(file));
+        rename(old, new).unwrap();
+    }
+    let shared = share(&teacher, &["course"]).fine();
+    let warning = "has another name (1-key.pdf, 2-key.pdf)";
+    assert!(shared.err.contains(warning), "{shared:?}");
+}
+
+#[test]
+fn a_file_can_be_lifted_again_after_it_was_excluded_again() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/key/a", "1");
+    let general = [("/key/*", 0), ("!a", 1), ("/key/a", 0), ("!a", 0)];
+    let exact = [("!/key/a", 1), ("/key/a", 0), ("!/key/a", 1)];
+    for (pattern, bytes) in general.into_iter().chain(exact) {
+        let shared = share(&teacher, &["course", "--exclude", pattern]).fine();
+        assert_eq!(shared.json()["bytes"], bytes, "{pattern}");
+    }
+}
+
+#[test]
+fn sharing_a_subfolder_does_not_make_a_public_namesake_new() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/exam-dates", "1");
+    teacher.write("course/week/exam", "secret");
+    share(&teacher, &["course", "--exclude=/week/exam"]).fine();
+    share(&teacher, &["course/week"]).fine();
+    teacher.write("saved", "secret");
+    rename(teacher.path("saved"), teacher.path("course/week/exam")).unwrap();
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 1);
+}
+
+#[test]
+fn only_added_words_or_numbers_suggest_that_a_new_file_is_an_excluded_one() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/exam1.tex", "secret");
+    share(&teacher, &["course", "--exclude=/exam1.tex"]).fine();
+    for public in ["exam10.tex", "reexam1.tex", "exam1.pdf", "old/exam1.tex"] {
+        teacher.write(&format!("course/{public}"), "1");
+    }
+    for private in ["exam1a.tex", "old/my exam1.tex", "saved"] {
+        teacher.write(&format!("course/{private}"), "secret");
+    }
+    rename(
+        teacher.path("course/saved"),
+        teacher.path("course/exam1.tex"),
+    )
+    .unwrap();
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 4);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn patterns_cross_to_another_disk_under_a_new_name_and_a_new_parent() {
+    use crate::full_disk::{Small, WHY};
+    let cases = [
+        ("usb/maths", "usb/maths"),
+        ("usb/course", "usb"),
+        ("usb/maths", "usb"),
+    ];
+    for (new, shared) in cases {
+        let teacher = Home::new();
+        let usb = teacher.path("usb");
+        let Some(_disk) = Small::mount(&usb, 64) else {
+            return test_support::skip(WHY);
+        };
+        teacher.write("course/sheet", "1");
+        teacher.write("course/key/a", "secret");
+        for number in 0..40 {
+            let unpacked = fs::File::create(teacher.path(&format!("course/{number}"))).unwrap();
+            unpacked.set_modified(std::time::UNIX_EPOCH).unwrap();
+        }
+        let _daemon = node(&teacher, &[]);
+        share(&teacher, &["course", "--exclude=/key/"]).fine();
+        let paths = ["course", new].map(|it| teacher.path(it));
+        let moved = std::process::Command::new("mv").args(paths).status();
+        assert!(moved.unwrap().success());
+        teacher.write(&format!("{new}/key/b"), "secret");
+        for _ in 0..2 {
+            assert_eq!(share(&teacher, &[shared]).fine().json()["bytes"], 1);
+        }
+    }
+}
+
+#[test]
+fn only_a_file_that_a_wildcard_has_excluded_is_shared_by_renaming_it() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    let cases = [
+        ("*.tex", "a.tex", "a.tex~", 1),
+        ("?.tex", "a.tex", "a-final.tex", 1),
+        ("*b.tex", "ü b.tex", "Ü_B.tex", 1),
+        ("exam-v1", "exam-v1", "exam-v2", 1),
+        ("/key.pdf", "key.pdf", "answers.pdf", 1),
+        ("*.tmp", "a.tmp", "a.pdf", 3),
+        ("draft-*", "draft-a.pdf", "a.pdf", 3),
+    ];
+    for (number, (pattern, old, new, bytes)) in cases.into_iter().enumerate() {
+        let folder = format!("course{number}");
+        let [old_path, new_path] = [old, new].map(|it| format!("{folder}/{it}"));
+        teacher.write(&format!("{folder}/sheet"), "1");
+        teacher.write(&old_path, "22");
+        share(&teacher, &[&folder, "--exclude", pattern]).fine();
+        rename(teacher.path(&old_path), teacher.path(&new_path)).unwrap();
+        let shared = share(&teacher, &[&folder]);
+        assert_eq!(shared.json()["bytes"], bytes, "{new}");
+        assert_eq!(shared.err.contains("is now"), bytes == 3, "{new}");
+    }
+}
+
+#[test]
+fn the_users_version_of_an_excluded_file_is_excluded_after_a_conflict() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let _sharer = node(&pupil, &[]);
+    let first = share(&pupil, &["course", "--exclude=sheet"]).fine().json();
+    pupil.write("saved", "my answers");
+    rename(pupil.path("saved"), pupil.path("course/sheet")).unwrap();
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "course");
+    assert_eq!(pupil.read("course/sheet (your version)"), b"my answers");
+    assert_eq!(
+        share(&pupil, &["course"]).fine().json()["cid"],
+        first["cid"]
+    );
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_exclusion_on_a_disk_outlasts_a_share_without_that_disk() {
+    use crate::full_disk::{Small, WHY};
+    let teacher = Home::new();
+    teacher.write("course/week/sheet", "1");
+    let (disk, mount_point) = (teacher.path("disk"), teacher.path("course/week/usb"));
+    let Some(_disk) = Small::mount(&disk, 64) else {
+        return test_support::skip(WHY);
+    };
+    teacher.write("disk/grades", "secret");
+    let _daemon = node(&teacher, &[]);
+    fs::create_dir(&mount_point).unwrap();
+    let plugged = Small::bind(&disk, &mount_point);
+    share(&teacher, &["course", "--exclude=/week/usb/grades"]).fine();
+    drop(plugged);
+    share(&teacher, &["course"]).fine();
+    rename(teacher.path("course/week"), teacher.path("course/first")).unwrap();
+    share(&teacher, &["course"]);
+    let mount_point = teacher.path("course/first/usb");
+    let _plugged = Small::bind(&disk, &mount_point);
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 1);
+}
+
+#[test]
+fn sharing_last_years_folder_does_not_take_the_exclusions_of_its_successor_along() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for year in ["last", "next"] {
+        teacher.write("course/sheet", "1");
+        teacher.write("course/key/a", "secret");
+        share(&teacher, &["course", "--exclude=/key/"]).fine();
+        if year == "last" {
+            rename(teacher.path("course"), teacher.path(year)).unwrap();
+        }
+    }
+    share(&teacher, &["last"]).fine();
+    rename(teacher.path("course/key"), teacher.path("course/answers")).unwrap();
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 1);
+}

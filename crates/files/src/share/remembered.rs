@@ -1,0 +1,81 @@
+//! Saves what identifies the excluded entries of a share, so that the next share finds them after
+//! they have [moved](super::moved).
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use peerglass_store::internal::{lasting_identity, under};
+
+use super::listing::Omitted;
+use crate::patterns::excluder;
+use crate::raw_path::RawPath;
+use crate::saved::Contents;
+use crate::stores::overlap;
+
+/// Records what identifies the entries that the share of `top` has excluded, and their folders.
+/// What it knew of the entries below the folders that it could not read stays.
+pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], omitted: &Omitted) {
+    let Omitted {
+        excluded,
+        namesakes,
+        unread,
+    } = omitted;
+    if let Some(former) = renamed_from(top, saved) {
+        relocate_entries(saved, &former, top);
+    }
+    let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(it)));
+    // A share above or below may still exclude what this one includes.
+    let others = Vec::from_iter(saved.excludes.iter().filter_map(|(folder, patterns)| {
+        let folder = Some(folder.path()).filter(|it| it != top && overlap(it, top))?;
+        excluder(&folder, patterns).ok()
+    }));
+    let own = excluder(top, patterns).ok();
+    let stays = |entry: &RawPath| {
+        let entry = entry.path();
+        let Ok(subpath) = entry.strip_prefix(top) else {
+            return true;
+        };
+        let is_directory = !entry.is_file();
+        let is_own =
+            new.contains(&entry) || own.as_ref().is_some_and(|it| it(&entry, is_directory));
+        unread.iter().any(|it| subpath.starts_with(it))
+            || !is_own && others.iter().any(|it| it(&entry, is_directory))
+    };
+    saved.excluded.retain(|(entry, _)| stays(entry));
+    (saved.namesakes).retain(|it| it.path().parent() != Some(top));
+    (saved.namesakes).extend(namesakes.iter().map(|it| RawPath::of(&top.join(it))));
+    let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
+    (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
+    let named = patterns
+        .iter()
+        .map(|it| top.join(it.trim_start_matches(['!', '/'])));
+    let paths = Vec::from_iter(saved.excluded.iter().map(|it| it.0.path()).chain(named));
+    let mut parents = BTreeSet::from_iter(paths.iter().flat_map(|it| it.ancestors().skip(1)));
+    parents.retain(|it| it.starts_with(top));
+    let present = Vec::from_iter(parents.iter().copied().filter_map(identified));
+    saved.parents.retain(|(folder, identity)| {
+        // A folder that has left the share may come back under another name.
+        let folder = folder.path();
+        let is_away = parents.contains(&*folder) && !folder.exists();
+        !folder.starts_with(top) || is_away && present.iter().all(|it| it.1 != *identity)
+    });
+    saved.parents.extend(present);
+}
+
+/// Returns the path at which the folder `top` was last shared with patterns.
+pub(super) fn renamed_from(top: &Path, saved: &Contents) -> Option<PathBuf> {
+    let (identity, all) = (lasting_identity(top)?, &saved.identities);
+    let same = all.iter().find(|it| it.1 == identity)?;
+    // What is known of that path is of the folder that was last shared there.
+    (all.iter().rfind(|it| it.0 == same.0) == Some(same)).then(|| same.0.path())
+}
+
+/// Moves what is known of the entries of the folder `former` to `top`.
+pub(super) fn relocate_entries(saved: &mut Contents, former: &Path, top: &Path) {
+    let identified = saved.excluded.iter_mut().chain(&mut saved.parents);
+    for path in identified.map(|it| &mut it.0).chain(&mut saved.namesakes) {
+        if let Ok(subpath) = path.path().strip_prefix(former) {
+            *path = RawPath::of(&under(top, subpath));
+        }
+    }
+}
