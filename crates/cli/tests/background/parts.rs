@@ -1,6 +1,7 @@
 //! Shares and copies that lie inside each other, or follow each other at one path.
 
 use super::keeping::{keep, kept, wait_until_complete};
+use super::moving::update;
 use super::publishing::{publish_to, run};
 use super::{node, share};
 use crate::support::{Home, field, tree, until};
@@ -165,6 +166,48 @@ fn an_undo_with_another_data_directory_changes_nothing() {
     other.fails(1, &["has no record of it"]);
     pupil.run(&["undo", "course"]).fine();
     assert_eq!(pupil.read("course/sheet"), b"week 1");
+}
+
+#[test]
+fn an_undo_restores_a_copy_of_which_its_data_directory_knows_only_an_older_version() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let before = tree(&pupil.path("course"));
+    let get = ["get", field(&shared, "ticket"), "-o", "course"];
+    run(&pupil, &[&get[..], &["--data-dir", "other"]].concat()).fine();
+    teacher.write("course/sheet", "the second week");
+    teacher.write("course/added", "new");
+    update(&teacher, &pupil, "course");
+    pupil.run(&["undo", "course", "--data-dir", "other"]).fine();
+    assert!(tree(&pupil.path("course")) == before);
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_undo_takes_back_no_addition_of_a_download_whose_journal_has_filled_the_disk() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let disk = pupil.path("disk");
+    let Some(_disk) = Small::mount(&disk, 256) else {
+        return test_support::skip(WHY);
+    };
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "disk/course");
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "disk/course");
+    // On a tmpfs, empty files take no space, but their steps in the journal do.
+    for number in 0..100 {
+        teacher.write(&format!("course/{number:0200}"), "");
+    }
+    pupil.write("disk/room", [0; 8192]);
+    std::fs::write(disk.join("fill"), vec![0; 256 << 10]).unwrap_err();
+    std::fs::remove_file(disk.join("room")).unwrap();
+    pupil.fetch(&share(&teacher, &["course"]).fine().json(), "disk/course");
+    std::fs::remove_file(disk.join("fill")).unwrap();
+    pupil.run(&["undo", "disk/course"]).fine();
+    teacher.write("course/sheet", "week 1");
+    assert!(tree(&disk.join("course")) == tree(&teacher.path("course")));
 }
 
 #[test]

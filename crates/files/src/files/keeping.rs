@@ -159,7 +159,7 @@ impl Files {
         }
         let (records, target) = (Records::new(self.dir.path()), request.target.path());
         let outer = target.ancestors().skip(1).find(|folder| {
-            let record = records.follow(folder).load(folder);
+            let record = records.claim(folder);
             let origin = record.origin();
             let names = origin.name.as_ref().zip(published.as_ref());
             let may_be_same = names.is_none_or(|(earlier, (_, name))| earlier == name);

@@ -116,7 +116,7 @@ impl Policy {
         let records = self.records.clone();
         blocking(move || {
             Ok(Destination {
-                record: records.follow(&out).load(&out),
+                record: records.claim(&out),
                 mark: Bin::of(&out).mark(),
                 out,
                 hashed,
@@ -304,15 +304,14 @@ impl Policy {
             target.hashed.as_ref().is_some_and(had) && !overwritten.contains(&under(out, subpath))
         };
         let note = |_| {
-            target
-                .record
-                .add_to_bin(&tree, target.mark)
-                .while_doing(doing)?;
-            let origin = self.origin.clone();
-            (target
-                .record
-                .note(&tree, origin, &written.skipped(), &was_there))
-            .while_doing(doing)
+            if let Err(why) = target.record.add_to_bin(&tree, target.mark) {
+                self.reporter.warn(format_args!(
+                    "after an undo of this download, --update may take the restored files for \
+                     yours: {why}"
+                ));
+            }
+            let (record, origin) = (target.record, self.origin.clone());
+            (record.note(&tree, origin, &written.skipped(), &was_there)).while_doing(doing)
         };
         if let Err(why) = walked.and_then(note) {
             self.reporter.warn(format_args!(

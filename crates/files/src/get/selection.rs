@@ -68,7 +68,7 @@ impl Fetcher<'_> {
         }
         let folder = copy.map(Path::to_owned);
         let load = move || {
-            let record = folder.map(|folder| records.follow(&folder).load(&folder));
+            let record = folder.map(|folder| records.claim(&folder));
             Ok(record.map(|it| (it.remaining_names(), it.origin().part.clone())))
         };
         let (delivered, held) = blocking(load).await?.unwrap_or_default();

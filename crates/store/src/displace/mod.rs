@@ -81,12 +81,17 @@ impl Bin {
         &self.copy
     }
 
-    /// Returns the directory, if it exists.
+    /// Returns the directory for new operations, if it exists.
     #[must_use]
     pub fn directory(&self) -> Option<PathBuf> {
-        // Only the inner place can be used by all, if the copy is a mount point for some programs.
-        let mut places = self.places();
-        places.rfind(|place| is_directory(place) && !is_planted(place, &self.copy))
+        self.directories().next()
+    }
+
+    /// Returns the directories, newest first. A copy that is a mount point only for some programs
+    /// can have two, and all programs use the inner one once it exists.
+    fn directories(&self) -> impl Iterator<Item = PathBuf> {
+        let places = self.places().rev();
+        places.filter(|place| is_directory(place) && !is_planted(place, &self.copy))
     }
 
     /// Returns the number of files and links in the bin, and their size in bytes.
@@ -108,7 +113,12 @@ impl Bin {
     /// Deletes the bin with all its files, which only the user may decide.
     pub fn empty(&self) -> Result<(), StorageError> {
         let remove = |it: PathBuf| fs::remove_dir_all(&it).doing("remove", &it);
-        self.directory().map_or(Ok(()), remove)
+        self.directories().try_for_each(remove)
+    }
+
+    /// Removes the directories of the bin that have no entry.
+    pub(crate) fn remove_if_empty(&self) {
+        self.directories().for_each(|it| drop(fs::remove_dir(it)));
     }
 
     /// Follows a copy that was moved, unless the bin `new` exists already. Returns whether nothing
@@ -164,15 +174,18 @@ impl Bin {
 
     /// Returns the directories whose name is `prefix` and a number, newest first.
     fn numbered(&self, prefix: &str) -> Vec<(u64, PathBuf)> {
-        let entries = self.directory().and_then(|it| fs::read_dir(it).ok());
-        let numbered = entries.into_iter().flatten().flatten().filter_map(|entry| {
+        let numbered = |entry: fs::DirEntry| {
             let name = entry.file_name();
             let number = name.to_str()?.strip_prefix(prefix)?.parse().ok()?;
             is_directory(&entry.path()).then(|| (number, entry.path()))
-        });
-        let mut all = Vec::from_iter(numbered);
-        all.sort_by(|a, b| b.cmp(a));
-        all
+        };
+        let sorted = |entries: fs::ReadDir| {
+            let mut all = Vec::from_iter(entries.flatten().filter_map(numbered));
+            all.sort_by(|a, b| b.cmp(a));
+            all
+        };
+        let listings = self.directories().flat_map(fs::read_dir);
+        listings.flat_map(sorted).collect()
     }
 
     fn last(&self) -> Option<(u64, Journal)> {

@@ -36,15 +36,22 @@ pub(crate) struct Operation {
     bin: Bin,
     /// Whether the copy was missing or empty.
     was_vacant: bool,
-    /// Whether there is no earlier state to go back to, so that additions need no journal.
-    is_first: bool,
-    /// Whether nothing is displaced, so that the operation can do without its journal.
-    only_adds: bool,
+    additions: Additions,
     /// The steps to write before the first change.
     pub(crate) preface: Vec<Step>,
     journal: Option<Journal>,
-    /// Whether the current step has created the journal.
-    has_new_journal: bool,
+    /// Whether the journal began with an interrupted operation.
+    is_continued: bool,
+}
+
+/// Whether the entries that an operation adds go into its journal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Additions {
+    Logged,
+    /// Nothing is displaced, so a journal that cannot be written is no reason to fail.
+    LoggedIfPossible,
+    /// There is no earlier state to go back to, or no journal.
+    Unlogged,
 }
 
 impl Operation {
@@ -53,12 +60,14 @@ impl Operation {
         let is_missing = bin.copy.symlink_metadata().is_err();
         Self {
             was_vacant: is_missing || is_empty,
-            is_first: is_missing || is_empty && bin.directory().is_none(),
+            additions: match is_missing || is_empty && bin.directory().is_none() {
+                true => Additions::Unlogged,
+                false => Additions::Logged,
+            },
             bin,
-            only_adds: false,
             preface: Vec::new(),
             journal: None,
-            has_new_journal: false,
+            is_continued: false,
         }
     }
 
@@ -89,7 +98,7 @@ impl Operation {
             directories.extend(subpath.ancestors().skip(1));
             needed += 3 * subpath.as_os_str().len() + STEP_BYTES;
         }
-        if needed == 0 || self.is_first {
+        if needed == 0 || self.additions == Additions::Unlogged {
             return Ok(());
         }
         // The bin, the operation and its journal each take a block too.
@@ -102,11 +111,11 @@ impl Operation {
 
     /// Renames `new` to `path`. Returns whether that has moved a file or link to the bin.
     pub(crate) fn put(&mut self, new: &Path, path: &Path) -> io::Result<bool> {
-        let found = new.symlink_metadata()?;
-        let stamp = Some(Stamp::of(&found));
         if !exists(path)? {
             return self.add(new, path).map(|()| false);
         }
+        let found = new.symlink_metadata()?;
+        let stamp = Some(Stamp::of(&found));
         if found.is_dir() || is_directory(path) {
             return Err(ErrorKind::AlreadyExists.into());
         }
@@ -117,7 +126,7 @@ impl Operation {
     /// Renames `new` to `path`, unless something is there.
     pub(crate) fn add(&mut self, new: &Path, path: &Path) -> io::Result<()> {
         self.attempt(|it| {
-            if !it.is_first && !exists(path)? {
+            if it.additions != Additions::Unlogged && !exists(path)? {
                 it.log_file(path, Some(Stamp::of(&new.symlink_metadata()?)))?;
             }
             rename_new(new, path)
@@ -127,8 +136,12 @@ impl Operation {
     /// Declares that nothing will be displaced. That needs no bin, but one that exists must have
     /// the additions too, or an undo would pass over them.
     pub(crate) fn only_add(&mut self) {
-        self.only_adds = true;
-        self.is_first |= self.bin.directory().is_none();
+        if self.additions == Additions::Logged {
+            self.additions = match self.bin.directory() {
+                Some(_) => Additions::LoggedIfPossible,
+                None => Additions::Unlogged,
+            };
+        }
     }
 
     /// Records a link that was just created at `path`.
@@ -200,7 +213,7 @@ impl Operation {
     pub(crate) fn finish(&mut self) -> Result<(), StorageError> {
         match self.journal.take().or_else(|| self.interrupted()) {
             Some(mut journal) => match journal.close_with(&Step::End) {
-                Err(_) if self.only_adds => Ok(()),
+                Err(_) if self.additions != Additions::Logged => Ok(()),
                 closed => closed.doing("write", &journal.directory),
             },
             None => Ok(()),
@@ -210,18 +223,25 @@ impl Operation {
     /// Logs and takes a step. If the first one fails, its journal goes: a daemon's retries would
     /// otherwise push the real operations out of the bin.
     fn attempt(&mut self, step: impl FnOnce(&mut Self) -> io::Result<()>) -> io::Result<()> {
-        self.has_new_journal = false;
-        let result = step(self);
-        let is_void = result.is_err() && self.has_new_journal;
-        if let Some(journal) = self.journal.take_if(|_| is_void) {
+        let is_first = self.journal.is_none();
+        step(self).inspect_err(|_| {
+            if is_first {
+                self.discard_journal();
+            }
+        })
+    }
+
+    /// Removes the journal, unless it has the steps of an interrupted operation. It must have no
+    /// step that has displaced a file.
+    fn discard_journal(&mut self) {
+        if let Some(journal) = self.journal.take_if(|_| !self.is_continued) {
             let directory = journal.directory.clone();
             drop(journal);
             // The step's error is the one to report.
             let _ = fs::remove_file(directory.join(JOURNAL));
             remove_empty(&directory);
-            let _ = self.bin.directory().map(fs::remove_dir);
+            self.bin.remove_if_empty();
         }
-        result
     }
 
     fn log(&mut self, step: &Step) -> io::Result<()> {
@@ -234,12 +254,12 @@ impl Operation {
     }
 
     fn log_addition(&mut self, step: &Step) -> io::Result<()> {
-        if self.is_first {
-            return Ok(());
-        }
-        match self.log(step) {
-            Err(_) if self.only_adds => self.is_first = true,
-            logged => logged?,
+        if self.additions == Additions::Logged {
+            return self.log(step);
+        } else if self.additions == Additions::LoggedIfPossible && self.log(step).is_err() {
+            // An undo must take back all additions or none.
+            self.additions = Additions::Unlogged;
+            self.discard_journal();
         }
         Ok(())
     }
@@ -257,7 +277,7 @@ impl Operation {
             None => {
                 let create = || Journal::create(self.bin.add_directory(OPERATION)?);
                 let interrupted = self.interrupted();
-                self.has_new_journal = interrupted.is_none();
+                self.is_continued = interrupted.is_some();
                 let mut journal = interrupted.map_or_else(create, Ok)?;
                 self.preface.iter().try_for_each(|it| journal.append(it))?;
                 journal

@@ -41,7 +41,7 @@ pub fn expire(bin: &Bin, now: SystemTime) {
         later += usize::from(journal.can_be_undone());
     }
     bin.remove_empty_rescues();
-    let _ = bin.directory().map(fs::remove_dir);
+    bin.remove_if_empty();
 }
 
 fn delete_delivered(journal: &Journal) {

@@ -49,8 +49,15 @@ impl Records {
         read.unwrap_or_else(|| self.empty(out))
     }
 
+    /// As [`Records::load`], for a command that changes `out`, which may have been moved there.
+    #[must_use]
+    pub fn claim(&self, out: &Path) -> Record {
+        self.follow(out);
+        self.load(out)
+    }
+
     /// If a copy was moved to `out`, moves its record and its bin there too.
-    pub fn follow(&self, out: &Path) -> &Self {
+    pub(super) fn follow(&self, out: &Path) {
         if let Some(moved) = self.moved_to(out) {
             let earlier = self.load(out);
             if !earlier.is_empty() {
@@ -60,7 +67,6 @@ impl Records {
             }
             self.relocate(moved, out);
         }
-        self
     }
 
     /// Returns the version that was last delivered to `out`, without reading the whole record.
