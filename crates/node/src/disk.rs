@@ -163,6 +163,20 @@ impl Disk {
         }
     }
 
+    /// Returns whether the store has the block. One that only a running download has is copied
+    /// there first, because a download commits its blocks in batches. This call blocks.
+    pub(crate) fn ensure_stored(&self, cid: &Cid) -> Result<bool, StorageError> {
+        if self.store.contains(cid)? {
+            return Ok(true);
+        }
+        let active = self.active_for(cid);
+        let data = active.iter().find_map(|active| active.download.read(cid));
+        match data.and_then(|data| Block::verified(*cid, data).ok()) {
+            Some(block) => self.store.put(&block).map(|()| true),
+            None => Ok(false),
+        }
+    }
+
     /// Writes a block to the downloads that need it, or else to the store. This call blocks.
     pub(crate) fn keep(&self, block: &Block) -> Result<(), StorageError> {
         self.served.add_block(block.cid());

@@ -220,16 +220,18 @@ impl Node {
 
     /// Fetches one block into the store.
     async fn fetch_block(&self, cid: Cid, sources: &[PeerInfo]) -> Result<Arrival, GetError> {
-        let arrival = self.request_block(cid, sources).await?;
-        let store = self.store().clone();
-        let is_stored = tokio::task::spawn_blocking(move || store.contains(&cid)).await;
-        match is_stored.map_err(|_| Stopped)? {
-            // The block was routed to a download that had just failed, and was discarded with that
-            // download, so request it again.
-            Ok(false) => self.request_block(cid, sources).await,
+        let mut arrival = Arrival::default();
+        // A block that was routed to a download that had just failed is discarded with it.
+        for _ in 0..2 {
+            arrival = self.request_block(cid, sources).await?;
+            let disk = Arc::clone(&self.inner.disk);
+            let is_stored = tokio::task::spawn_blocking(move || disk.ensure_stored(&cid)).await;
             // A store error is ignored here, because it recurs when the caller reads the block.
-            _ => Ok(arrival),
+            if is_stored.map_err(|_| Stopped)?.unwrap_or(true) {
+                break;
+            }
         }
+        Ok(arrival)
     }
 
     /// Requests one block, and waits until it has arrived.

@@ -316,3 +316,17 @@ async fn the_sender_sees_a_held_version_as_declined() {
     }
     panic!("{:#?}", anna.status().await.unwrap().transfers);
 }
+
+#[tokio::test]
+async fn a_stalled_download_does_not_hide_its_directories_from_another_fetch() {
+    let world = World::new();
+    let anna = world.open("anna", loopback()).await;
+    fs::create_dir(world.path("course")).unwrap();
+    fs::rename(world.path("x.bin"), world.path("course/withdrawn")).unwrap();
+    let share = publish(&world, &anna, "one").await;
+    fs::remove_file(world.path("course/withdrawn")).unwrap();
+    let ben = world.open("ben", loopback()).await;
+    keep(&world, &ben, &share.ticket, "copy").await;
+    wait_until(&ben, |all| all[0].done > 0).await;
+    assert_eq!(ben.contents(&share.ticket, &[]).await.unwrap().len(), 2);
+}

@@ -17,7 +17,7 @@ use super::scan::matches_entry;
 use super::staging::Staging;
 use crate::displace::{Bin, JOURNAL, Journal, Operation, Step};
 use crate::error::IoContext;
-use crate::paths::{exists, is_reachable, leaves, make_parents, under};
+use crate::paths::{exists, is_directory, is_reachable, leaves, make_parents, under};
 use crate::platform::rename_new;
 use crate::{Cid, Stamp, StorageError, private};
 
@@ -59,9 +59,8 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
         return Err(UpdateError::Missing(journal.directory));
     }
     let mut bases = Record::bases(&journal);
-    let delivered = bases.iter().rev().find_map(|it| it.undone);
-    // The record that has to be reverted too is then in another data directory.
-    if delivered.is_some() && !records.has(copy) {
+    // Without the record, every delivered file would count as edited.
+    if bases.iter().any(|it| it.undone.is_some()) && !records.has(copy) {
         return Err(UpdateError::Unrecorded(journal.directory));
     }
     let mut record = records.load(copy);
@@ -74,7 +73,6 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
             .iter()
             .chain(bases.first().and(Some(&record)))
             .collect(),
-        is_recorded: delivered.is_some() && record.root == delivered,
         operation: Operation::new(bin.clone()),
         changes: BTreeMap::new(),
     };
@@ -146,8 +144,6 @@ struct Undo<'a> {
     journal: &'a Journal,
     /// What the sender has delivered, before and in the operation. Empty if that was not recorded.
     records: Vec<&'a Record>,
-    /// Whether `records` have the version of the operation. Otherwise stamps tell its files too.
-    is_recorded: bool,
     operation: Operation,
     changes: BTreeMap<PathBuf, Reverted>,
 }
@@ -244,10 +240,10 @@ impl Undo<'_> {
 
     fn is_edited(&self, subpath: &Path, new: Option<Stamp>) -> io::Result<bool> {
         let path = under(self.copy, subpath);
-        let found = path.symlink_metadata()?;
-        let has_stamp = !found.is_dir() && new == Some(Stamp::of(&found));
-        if is_git_index(subpath) || has_stamp && !self.is_recorded {
+        if is_git_index(subpath) {
             return Ok(false);
+        } else if self.records.is_empty() {
+            return Ok(is_directory(&path) || new != Some(Stamp::of(&path.symlink_metadata()?)));
         }
         let mut delivered = self.records.iter().flat_map(|it| it.versions(subpath));
         Ok(!delivered.any(|entry| matches_entry(&path, entry).unwrap_or(false)))
