@@ -17,6 +17,13 @@ pub(crate) fn has_wildcard(text: &str) -> bool {
     text.contains(['*', '?', '['])
 }
 
+/// Returns whether each wildcard in `pattern` is escaped, so that it matches only one name.
+pub(crate) fn is_exact(pattern: &str) -> bool {
+    let escapes = [r"\\", r"\*", r"\?", r"\["];
+    let remove = |rest: String, escape: &&str| rest.replace(escape, "");
+    !has_wildcard(&escapes.iter().fold(pattern.to_owned(), remove))
+}
+
 /// Returns whether `pattern` starts at the shared folder, instead of matching at any depth.
 pub(crate) fn is_anchored(pattern: &str) -> bool {
     !pattern.starts_with("**/") && pattern.trim_end_matches('/').contains('/')
@@ -41,6 +48,15 @@ pub(crate) fn excluder(
                 .filter(|it| it.parent().is_some())
                 .is_some_and(|it| rules.matched(to_nfc(it), is_directory).is_ignore())
     })
+}
+
+/// As [`excluder`], for those of the `patterns` that are [exact](is_exact).
+pub(crate) fn exact_excluder(
+    root: &Path,
+    patterns: &[String],
+) -> Result<impl Fn(&Path, bool) -> bool + Send + Sync + use<>, Error> {
+    let exact = Vec::from_iter(patterns.iter().filter(|it| is_exact(it)).cloned());
+    excluder(root, &exact)
 }
 
 /// Fails if a pattern begins with `root`, as the shell completes it. It would exclude nothing, and

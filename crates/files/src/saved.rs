@@ -44,6 +44,9 @@ pub(crate) struct Contents {
     /// The entries that those patterns have excluded, with what identifies each after a move.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) excluded: Vec<(RawPath, Vec<u8>)>,
+    /// The same for those that have left their share, and may come back. Oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) absent: Vec<(RawPath, Vec<u8>)>,
     /// The same for the folders above those entries, and for those that the patterns name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) parents: Vec<(RawPath, Vec<u8>)>,

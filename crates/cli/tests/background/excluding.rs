@@ -156,6 +156,55 @@ fn share_names_each_excluded_file_that_may_be_shared_under_another_name() {
 }
 
 #[test]
+fn share_does_not_warn_of_lock_files_or_of_entries_that_are_still_excluded() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for file in ["~$a.docx", "a.docx", "exam", "key/a", "week/test", "week/b"] {
+        teacher.write(&format!("course/{file}"), "1");
+    }
+    let flags = ["~$*", "/exam", "/key/", "/week/test"].map(|it| ["--exclude", it]);
+    share(&teacher, &[&["course"], flags.as_flattened()].concat()).fine();
+    fs::remove_file(teacher.path("course/~$a.docx")).unwrap();
+    let course = teacher.path("course");
+    for (old, new) in [("exam", "key/exam"), ("week/test", "week/quiz")] {
+        rename(course.join(old), course.join(new)).unwrap();
+    }
+    for (path, bytes) in [("course/week", 1), ("course", 2)] {
+        let shared = share(&teacher, &[path]).fine();
+        assert_eq!(shared.json()["bytes"], bytes);
+        let is_warned = ["is gone", "is now"].map(|it| shared.err.contains(it));
+        assert_eq!(is_warned, [false; 2], "{shared:?}");
+    }
+}
+
+#[test]
+fn an_entry_that_has_left_its_share_is_excluded_when_it_returns_until_it_is_lifted() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for (file, text) in [("sheet", "1"), ("exam", "22"), ("key/a", "4444")] {
+        teacher.write(&format!("course/{file}"), text);
+    }
+    let bytes = |patterns: &[&str]| {
+        let shared = share(&teacher, &[&["course"], patterns].concat()).fine();
+        shared.json()["bytes"].clone()
+    };
+    let move_both = |old: [&str; 2], new: [&str; 2]| {
+        for (old, new) in old.into_iter().zip(new) {
+            rename(teacher.path(old), teacher.path(new)).unwrap();
+        }
+    };
+    assert_eq!(bytes(&["--exclude=/exam", "--exclude=/key/"]), 1);
+    move_both(["course/exam", "course/key"], ["a", "b"]);
+    assert_eq!([bytes(&[]), bytes(&[])], [1, 1]);
+    move_both(["a", "b"], ["course/a", "course/b"]);
+    assert_eq!(bytes(&[]), 1);
+    move_both(["course/a", "course/b"], ["a", "b"]);
+    assert_eq!([bytes(&[]), bytes(&["--exclude=!/a"])], [1, 1]);
+    move_both(["a", "b"], ["course/c", "course/d"]);
+    assert_eq!(bytes(&[]), 3);
+}
+
+#[test]
 fn a_file_can_be_lifted_again_after_it_was_excluded_again() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);
@@ -228,9 +277,12 @@ fn patterns_cross_to_another_disk_under_a_new_name_and_a_new_parent() {
         let moved = std::process::Command::new("mv").args(paths).status();
         assert!(moved.unwrap().success());
         teacher.write(&format!("{new}/key/b"), "secret");
-        for _ in 0..2 {
-            assert_eq!(share(&teacher, &[shared]).fine().json()["bytes"], 1);
-        }
+        let bytes = || share(&teacher, &[shared]).fine().json()["bytes"].clone();
+        assert_eq!(bytes(), 1);
+        // From now on, the original is not needed to recognise it.
+        fs::create_dir(teacher.path("course")).unwrap();
+        rename(teacher.path(new).join("key"), teacher.path(new).join("x")).unwrap();
+        assert_eq!(bytes(), 1);
     }
 }
 
@@ -244,6 +296,7 @@ fn only_a_file_that_a_wildcard_has_excluded_is_shared_by_renaming_it() {
         ("*b.tex", "ü b.tex", "Ü_B.tex", 1),
         ("exam-v1", "exam-v1", "exam-v2", 1),
         ("/key.pdf", "key.pdf", "answers.pdf", 1),
+        ("a\\[1].pdf", "a[1].pdf", "b.pdf", 1),
         ("*.tmp", "a.tmp", "a.pdf", 3),
         ("draft-*", "draft-a.pdf", "a.pdf", 3),
     ];

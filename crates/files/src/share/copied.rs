@@ -30,17 +30,71 @@ pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: boo
 /// Returns the other folders with patterns of which `folder` is a copy, newest first: it has one of
 /// their entries with the same time and size, and one that they have excluded.
 pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item = PathBuf> {
-    saved.times.iter().rev().filter_map(move |(entry, sample)| {
-        let entry = entry.path();
-        let old = entry.parent().filter(|it| *it != folder)?;
-        let is_here = |at: PathBuf| {
-            at.strip_prefix(old)
-                .is_ok_and(|it| folder.join(it).exists())
-        };
-        (is_same(*sample, time_and_size(&folder.join(entry.file_name()?))?)
-            && saved.excluded.iter().any(|(at, _)| is_here(at.path())))
-        .then(|| old.to_owned())
-    })
+    let all = sampled_folders(saved).into_iter().rev();
+    let copied = all.filter(move |it| {
+        it.path != folder
+            && it.has_sample_in(folder)
+            && it.excluded(saved).any(|at| folder.join(at).exists())
+    });
+    copied.map(|it| it.path)
+}
+
+/// Returns a function for a walk. Given an entry that a missing folder has excluded, in a copy of
+/// that folder, it returns the copy.
+pub(super) fn copy_finder(saved: &Contents) -> impl Fn(&Path) -> Option<PathBuf> + use<> {
+    let mut missing = sampled_folders(saved);
+    missing.retain(|it| !it.path.exists());
+    let mut by_name = BTreeMap::<OsString, Vec<_>>::new();
+    for (number, folder) in missing.iter().enumerate() {
+        for subpath in folder.excluded(saved) {
+            let name = subpath.file_name().unwrap_or_default().to_owned();
+            by_name.entry(name).or_default().push((number, subpath));
+        }
+    }
+    move |entry| {
+        let mut namesakes = by_name.get(entry.file_name()?)?.iter();
+        namesakes.find_map(|(number, subpath)| {
+            let copy = entry.ancestors().nth(subpath.components().count())?;
+            (entry.ends_with(subpath) && missing[*number].has_sample_in(copy))
+                .then(|| copy.to_owned())
+        })
+    }
+}
+
+/// A folder with patterns, and the names, times and sizes of some of its entries.
+struct Sampled {
+    path: PathBuf,
+    samples: Vec<(OsString, (u64, u64))>,
+}
+
+impl Sampled {
+    fn has_sample_in(&self, copy: &Path) -> bool {
+        self.samples.iter().any(|(name, sample)| {
+            time_and_size(&copy.join(name)).is_some_and(|found| is_same(*sample, found))
+        })
+    }
+
+    /// Returns the subpaths of the entries that were excluded.
+    fn excluded(&self, saved: &Contents) -> impl Iterator<Item = PathBuf> {
+        let all = saved.excluded.iter().map(|(at, _)| at.path());
+        all.filter_map(|at| Some(at.strip_prefix(&self.path).ok()?.to_owned()))
+    }
+}
+
+/// Returns the folders whose times are saved, oldest first.
+fn sampled_folders(saved: &Contents) -> Vec<Sampled> {
+    let times = Vec::from_iter(saved.times.iter().map(|(at, it)| (at.path(), *it)));
+    let folders = times.chunk_by(|a, b| a.0.parent() == b.0.parent());
+    let sampled = |entries: &[(PathBuf, _)]| {
+        let samples = entries
+            .iter()
+            .filter_map(|(at, it)| Some((at.file_name()?.to_owned(), *it)));
+        Some(Sampled {
+            path: entries.first()?.0.parent()?.to_owned(),
+            samples: samples.collect(),
+        })
+    };
+    folders.filter_map(sampled).collect()
 }
 
 /// Returns the original of `folder` if that is gone, unless `folder` has been shared since.
@@ -50,26 +104,6 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
         None => saved.excludes.iter().all(|it| it.0.path() != folder),
     };
     is_new.then(|| originals(folder, saved).find(|it| !it.exists()))?
-}
-
-/// Returns a test for whether an entry has the name, time and size of a sample whose folder is gone.
-/// Only a folder with such an entry can have a [former folder](former_folder).
-pub(super) fn samples_of_missing(saved: &Contents) -> impl Fn(&Path) -> bool + use<> {
-    let mut samples = BTreeMap::<OsString, Vec<_>>::new();
-    for (entry, sample) in &saved.times {
-        let entry = entry.path();
-        if let Some((folder, name)) = entry.parent().zip(entry.file_name())
-            && !folder.exists()
-        {
-            samples.entry(name.to_owned()).or_default().push(*sample);
-        }
-    }
-    move |entry| {
-        let similar = entry.file_name().and_then(|it| samples.get(it));
-        similar.is_some_and(|all| {
-            time_and_size(entry).is_some_and(|found| all.iter().any(|it| is_same(*it, found)))
-        })
-    }
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

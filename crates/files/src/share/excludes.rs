@@ -8,23 +8,22 @@ use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
-use super::copied::{
-    former_folder, missing_namesake, originals, remember_times, samples_of_missing,
-};
+use super::copied::{copy_finder, former_folder, missing_namesake, originals, remember_times};
+use super::escapes::Escapes;
 use super::listing::Omitted;
 use super::mistakes::{self, warn_of_unused_exceptions};
-use super::moved::{Followed, following_moves};
+use super::moved::following_moves;
 use super::remembered::remember;
 use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::options::share::ShareOptions;
-use crate::patterns::{excluder, has_wildcard, is_anchored, is_negation, literal};
+use crate::patterns::{excluder, is_anchored, is_exact, is_negation};
 use crate::raw_path::RawPath;
 use crate::report::Reporter;
 use crate::requests::ShareRequest;
 use crate::saved::{Contents, Saved};
 use crate::stores::{overlap, resolved};
-use crate::text::{name, name_some};
+use crate::text::name;
 
 /// The pattern that drops the saved ones.
 pub(super) const INCLUDE_ALL: &str = "!*";
@@ -64,19 +63,20 @@ impl Excludes {
         Ok(saved)
     }
 
-    /// Returns the patterns with which to share `path`: the saved ones, then those `given`.
+    /// Returns the patterns with which to share `path`: the saved ones, then those `given`. Also
+    /// returns the excluded entries that the saved ones could not follow.
     pub(super) fn choose(
         &self,
         path: &Path,
         given: &[String],
         reporter: &Reporter,
-    ) -> Result<Vec<String>, Error> {
+    ) -> Result<(Vec<String>, Escapes), Error> {
         let saved = self.of(path);
         if !path.is_dir() {
-            return Ok(given.to_vec());
+            return Ok((given.to_vec(), Escapes::default()));
         } else if includes_all(given) {
             warn_of_unused_exceptions(path, &[], given, reporter)?;
-            return Ok(given.to_vec());
+            return Ok((given.to_vec(), Escapes::default()));
         }
         let unrepeated = Vec::from_iter(saved.iter().filter(|it| !given.contains(it)).cloned());
         if excludes_any(&unrepeated) {
@@ -93,8 +93,18 @@ impl Excludes {
         let followed = following_moves(&top, &saved, &self.0)?;
         warn_of_unused_exceptions(path, &followed.patterns, given, reporter)?;
         let patterns = merge(&followed.patterns, given);
-        warn_of_moves(path, &followed, &saved, &patterns, reporter)?;
-        Ok(patterns)
+        let is_new =
+            |it: &&String| !is_negation(it) && !saved.contains(it) && patterns.contains(it);
+        for pattern in followed.patterns.iter().filter(is_new) {
+            reporter.warn(format_args!(
+                "{} gets the pattern {}, because something excluded seems to have moved there: \
+             --exclude {} shares all that it matches",
+                name(path),
+                one_line(pattern),
+                word(format!("!{pattern}"))
+            ));
+        }
+        Ok((patterns, followed.escapes))
     }
 
     /// Warns at the first share of `path` if it may have left its patterns on another disk.
@@ -160,13 +170,11 @@ impl Excludes {
     /// folder that this shows to have been shared with patterns, at any path.
     pub(super) fn recognizer(&self) -> impl Fn(&Path, bool) -> Option<PathBuf> {
         let known = BTreeSet::from_iter(self.0.identities.iter().map(|it| &it.1));
-        let is_sample = samples_of_missing(&self.0);
+        let copy_with = copy_finder(&self.0);
         move |entry, is_directory| {
             let is_known = || lasting_identity(entry).is_some_and(|it| known.contains(&it));
-            match is_directory && !known.is_empty() && is_known() {
-                true => Some(resolved(entry)),
-                false => entry.parent().filter(|_| is_sample(entry)).map(resolved),
-            }
+            let renamed = (is_directory && !known.is_empty() && is_known()).then(|| entry.into());
+            renamed.or_else(|| copy_with(entry)).map(|it| resolved(&it))
         }
     }
 
@@ -197,9 +205,9 @@ impl Excludes {
                 false if !canonical.is_dir() => continue,
                 false => format!("apply to {path} too: --exclude '{INCLUDE_ALL}' shares all of it"),
             };
-            let (share, listed) = (name(folder), one_line(patterns.join(", ")));
+            let (shown, listed) = (name(folder), one_line(patterns.join(", ")));
             reporter.warn(format_args!(
-                "the patterns of the share {share} ({listed}) {effect}"
+                "the patterns of the folder {shown} ({listed}) {effect}"
             ));
             inherited.push((RawPath::of(folder), patterns));
         }
@@ -207,60 +215,12 @@ impl Excludes {
     }
 }
 
-/// Says how the `saved` patterns of `path` have `followed` its entries, and which entries the
-/// `chosen` ones may miss.
-fn warn_of_moves(
-    path: &Path,
-    followed: &Followed,
-    saved: &[String],
-    chosen: &[String],
-    reporter: &Reporter,
-) -> Result<(), Error> {
-    let is_new = |it: &&String| !is_negation(it) && !saved.contains(it) && chosen.contains(it);
-    for pattern in followed.patterns.iter().filter(is_new) {
-        reporter.warn(format_args!(
-            "{} gets the pattern {}, because something excluded seems to have moved there: \
-             --exclude {} shares all that it matches",
-            name(path),
-            one_line(pattern),
-            word(format!("!{pattern}"))
-        ));
-    }
-    let top = resolved(path);
-    let excludes = excluder(&top, chosen)?;
-    let subpath = |it: &Path| it.strip_prefix(&top).unwrap_or(it).to_owned();
-    for (old, new) in followed
-        .released
-        .iter()
-        .filter(|it| !excludes(&it.1, false))
-    {
-        reporter.warn(format_args!(
-            "the excluded {} is now {}, which no pattern matches: if it is still private, share {} \
-             again with --exclude {}",
-            name(&subpath(old)),
-            name(&subpath(new)),
-            name(path),
-            word(literal(&subpath(new)))
-        ));
-    }
-    if let all @ 1.. = followed.lost.len() {
-        let names = followed.lost.iter();
-        reporter.warn(format_args!(
-            "something excluded is gone, or has another name ({}): if it is still in {}, share \
-             that again with an --exclude for the new name",
-            name_some(names.map(|it| subpath(it).display().to_string()), all),
-            name(path)
-        ));
-    }
-    Ok(())
-}
-
 /// Appends the patterns `given` to the `saved` ones. The last pattern that matches decides, so a
 /// repeated exception takes along the exclusions that were added after it, unless the command
 /// orders them itself, or does nothing but name entries to lift.
 pub(super) fn merge(saved: &[String], given: &[String]) -> Vec<String> {
     let is_lifting = given.iter().all(|it| {
-        let rule = it.strip_prefix('!').filter(|it| !has_wildcard(it));
+        let rule = it.strip_prefix('!').filter(|it| is_exact(it));
         rule.is_some_and(|rule| is_anchored(rule) || saved.iter().any(|it| it == rule))
     });
     let with_successors = |pattern| {
@@ -281,7 +241,20 @@ pub(super) fn merge(saved: &[String], given: &[String]) -> Vec<String> {
 /// Records the patterns of `request`, and what its share has `omitted`. It blocks.
 pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omitted) {
     let top = resolved(&request.path.path());
-    let patterns = &request.exclude;
+    for (folder, patterns) in &request.inherited {
+        // A copy below `top` is recognised only until its samples change.
+        let folder = folder.path();
+        if let Ok(subpath) = folder.strip_prefix(&top)
+            && former_folder(&folder, saved).is_some()
+        {
+            record_folder(saved, &folder, patterns, &omitted.below(subpath));
+        }
+    }
+    record_folder(saved, &request.path.path(), &request.exclude, omitted);
+}
+
+fn record_folder(saved: &mut Contents, path: &Path, patterns: &[String], omitted: &Omitted) {
+    let top = resolved(path);
     remember(saved, &top, patterns, omitted);
     remember_times(saved, &top, excludes_any(patterns));
     // An empty list says that the folder does not want the patterns of its possible original.
@@ -296,7 +269,7 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
     } = saved;
     let canonical = RawPath::of(&top);
     let identity = lasting_identity(&canonical.path());
-    let mut spellings = vec![canonical.clone(), as_named(&request.path.path())];
+    let mut spellings = vec![canonical.clone(), as_named(path)];
     spellings.dedup();
     excludes.retain(|(folder, _)| !spellings.contains(folder));
     identities.retain(|(_, it, _)| Some(it) != identity.as_ref());

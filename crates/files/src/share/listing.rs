@@ -37,6 +37,21 @@ pub(super) struct Omitted {
     pub(super) unread: Vec<PathBuf>,
 }
 
+impl Omitted {
+    /// Returns what a share of the folder `subpath` would lack.
+    pub(super) fn below(&self, subpath: &Path) -> Self {
+        let below = |all: &[PathBuf]| {
+            let inside = all.iter().flat_map(|it| it.strip_prefix(subpath));
+            inside.map(Path::to_owned).collect()
+        };
+        Self {
+            excluded: below(&self.excluded),
+            namesakes: self.namesakes.clone(),
+            unread: below(&self.unread),
+        }
+    }
+}
+
 /// The entries of a finished import that the user has to know of.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Listing {

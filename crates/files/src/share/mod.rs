@@ -1,6 +1,7 @@
 //! Sharing: the steps that a node performs. [`plan`] puts them in order.
 
 mod copied;
+mod escapes;
 mod excludes;
 mod listing;
 mod mistakes;
@@ -65,11 +66,12 @@ impl ShareRequest {
             ));
         }
         let relatives = saved.relatives(&resolved(path));
+        let (exclude, escapes) = saved.choose(path, &options.exclude, reporter)?;
         let mut request = Self {
             path: RawPath::absolute(path),
             hash: options.hash,
             hidden: options.hidden,
-            exclude: saved.choose(path, &options.exclude, reporter)?,
+            exclude,
             inherited: saved.inherit(path, &relatives, &options.exclude, reporter)?,
             permissions: options.permissions,
             times: options.times,
@@ -92,6 +94,7 @@ impl ShareRequest {
             request.inherited.extend(renamed);
             request.bytes = walk(path, options.hidden, request.excluder(path)?)?;
         }
+        escapes.warn(path, request.excluder(path)?, reporter);
         Ok(request)
     }
 

@@ -11,21 +11,19 @@ use std::path::{Path, PathBuf};
 use peerglass_store::internal::lasting_identity;
 
 use super::copied::former_folder;
+use super::escapes::Escapes;
 use super::names::Name;
 use super::remembered::{relocate_entries, renamed_from};
 use super::walk::walk;
 use crate::error::Error;
-use crate::patterns::{excluder, has_wildcard, literal};
+use crate::patterns::{exact_excluder, excluder, literal};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
 
 /// What has become of the exclusions of a folder.
 pub(super) struct Followed {
     pub(super) patterns: Vec<String>,
-    /// The old and new paths of the files that have left their wildcard by a rename.
-    pub(super) released: Vec<(PathBuf, PathBuf)>,
-    /// The entries that were not found, and may be in the share under other names.
-    pub(super) lost: Vec<PathBuf>,
+    pub(super) escapes: Escapes,
 }
 
 /// Extends `patterns` to the entries of `folder` that were excluded at another path, or
@@ -40,15 +38,19 @@ pub(super) fn following_moves(
         relocate_entries(&mut saved, &former, folder);
     }
     let mut search = Search::new(folder, patterns, &saved)?;
-    if !search.entries.is_empty() || !search.parents.is_empty() {
+    if search.seeks_files() || !search.parents.is_empty() {
         walk(folder, true, |entry, is_directory| {
             search.excludes(entry, is_directory)
         })?;
     }
+    let subpath = |it: &PathBuf| it.strip_prefix(folder).unwrap_or(it).to_owned();
+    let renamed = search.released.iter();
     Ok(Followed {
         patterns: search.extend(folder, patterns)?,
-        lost: search.lost(),
-        released: search.released,
+        escapes: Escapes {
+            renamed: Vec::from_iter(renamed.map(|(old, new)| (subpath(old), subpath(new)))),
+            lost: search.lost().iter().map(subpath).collect(),
+        },
     })
 }
 
@@ -62,6 +64,8 @@ struct Search {
     /// The same for the patterns without a wildcard.
     matches_exactly: Matcher,
     entries: Departed,
+    /// Those that were gone at the last share already. Only their identities still count.
+    absent: Departed,
     /// The folders above excluded entries.
     parents: Departed,
     /// The names of those `entries` that the folder's own patterns have excluded, and whether their
@@ -73,16 +77,17 @@ struct Search {
     found: Vec<(PathBuf, bool)>,
     /// The old and new paths of `parents`.
     renames: Vec<(PathBuf, PathBuf)>,
+    /// The same of the files that have left their wildcard.
     released: Vec<(PathBuf, PathBuf)>,
     /// The `entries` whose fate is known.
     explained: BTreeSet<PathBuf>,
+    excluded_folders: Vec<PathBuf>,
     shared_extensions: BTreeSet<OsString>,
 }
 
 impl Search {
     fn new(folder: &Path, patterns: &[String], saved: &Contents) -> Result<Self, Error> {
         let matches = excluder(folder, patterns)?;
-        let exact = Vec::from_iter(patterns.iter().filter(|it| !has_wildcard(it)).cloned());
         let entries = departed(folder, &saved.excluded);
         // Namesakes are known only within the share whose patterns have excluded an entry.
         let own = entries.iter().filter(|(at, _)| matches(at, true));
@@ -95,29 +100,37 @@ impl Search {
             names: names.collect(),
             namesakes: namesakes.collect(),
             matches: Box::new(matches),
-            matches_exactly: Box::new(excluder(folder, &exact)?),
+            matches_exactly: Box::new(exact_excluder(folder, patterns)?),
             entries,
+            absent: departed(folder, &saved.absent),
             parents: departed(folder, &saved.parents),
             found: Vec::new(),
             renames: Vec::new(),
             released: Vec::new(),
             explained: BTreeSet::new(),
+            excluded_folders: Vec::new(),
             shared_extensions: BTreeSet::new(),
         })
     }
 
+    fn seeks_files(&self) -> bool {
+        !self.entries.is_empty() || !self.absent.is_empty()
+    }
+
     /// Decides on the next `entry` of a walk, which visits a folder before its entries.
     fn excludes(&mut self, entry: &Path, is_directory: bool) -> bool {
-        let identity = (is_directory || !self.entries.is_empty())
+        let identity = (is_directory || self.seeks_files())
             .then(|| lasting_identity(entry))
             .flatten();
         let old_path = |all: &Departed| {
             let same = all.iter().find(|(_, it)| identity.as_ref() == Some(it));
             same.map(|(at, _)| at.clone())
         };
-        let (former, former_parent) = (old_path(&self.entries), old_path(&self.parents));
+        let former = old_path(&self.entries).or_else(|| old_path(&self.absent));
+        let former_parent = old_path(&self.parents);
         self.explained.extend(former.clone());
         if (self.matches)(entry, is_directory) {
+            (self.excluded_folders).extend(is_directory.then(|| entry.to_owned()));
             return true;
         }
         let name = Name::of(entry);
@@ -181,14 +194,20 @@ impl Search {
             let has_moved_along = |(old, new): &(PathBuf, PathBuf)| {
                 at.strip_prefix(old).is_ok_and(|it| new.join(it).exists())
             };
+            let is_inside = |it: &PathBuf| at.file_name().is_some_and(|at| it.join(at).exists());
             self.explained.contains(at)
+                || self.excluded_folders.iter().any(is_inside)
                 || found.iter().any(|it| name.resembles(it))
                 || self.renames.iter().any(has_moved_along)
         };
-        // Files such as `*.tmp` come and go all the time, but no shared file is of their type.
-        let may_be_shared = |at: &Path| {
+        // Files such as `a.tmp` and Word's `~$a.docx` come and go all the time.
+        let is_document = |at: &Path| {
+            let name = at.file_name().unwrap_or_default().to_string_lossy();
             let is_shared = |it| self.shared_extensions.contains(it);
-            (self.matches_exactly)(at, true) || at.extension().is_some_and(is_shared)
+            !name.starts_with(['.', '~']) && at.extension().is_some_and(is_shared)
+        };
+        let may_be_shared = |at: &Path| {
+            (self.matches_exactly)(at, true) || (self.matches)(at, true) && is_document(at)
         };
         let mut lost = Vec::from_iter(self.entries.iter().map(|(at, _)| at.clone()));
         lost.retain(|at| at.symlink_metadata().is_err() && may_be_shared(at) && !is_found(at));

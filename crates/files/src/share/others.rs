@@ -44,7 +44,8 @@ pub(super) fn warn_of_taken_names(dir: &DataDir, paths: &[&Path]) {
         {
             dir.reporter.warn(format_args!(
                 "{} was published as {:?}: its followers get no new version until they keep \
-                 {published:?} instead",
+                 {published:?} instead. Their `status` says so once you unshare the old path, \
+                 which `peerglass list` shows",
                 name(path),
                 String::from_utf8_lossy(old)
             ));

@@ -1,5 +1,6 @@
 //! The result of sharing one path.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use peerglass_node::Shared;
@@ -105,7 +106,11 @@ impl Share {
             .roots()?
             .into_iter()
             .filter(|root| root.kind == RootKind::Shared && is_same_path(&root.path, path));
-        let (same, earlier): (Vec<_>, Vec<_>) = shares.partition(|root| root.cid == imported.root);
+        let (same, mut earlier): (Vec<_>, Vec<_>) =
+            shares.partition(|root| root.cid == imported.root);
+        // A version is there twice if it was also shared through a link.
+        let mut seen = BTreeSet::new();
+        earlier.retain(|root| seen.insert(root.cid));
         let mut damaged = Vec::new();
         let mut kept_parity = None;
         for root in &same {

@@ -7,10 +7,13 @@ use std::path::{Path, PathBuf};
 use peerglass_store::internal::{lasting_identity, under};
 
 use super::listing::Omitted;
-use crate::patterns::excluder;
+use crate::patterns::{exact_excluder, excluder};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
 use crate::stores::overlap;
+
+/// The maximum number of absent entries, over all folders.
+const MAX_ABSENT: usize = 1000;
 
 /// Records what identifies the entries that the share of `top` has excluded, and their folders.
 /// What it knew of the entries below the folders that it could not read stays.
@@ -41,11 +44,12 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
         unread.iter().any(|it| subpath.starts_with(it))
             || !is_own && others.iter().any(|it| it(&entry, is_directory))
     };
-    saved.excluded.retain(|(entry, _)| stays(entry));
+    let earlier = Vec::from_iter(saved.excluded.extract_if(.., |(entry, _)| !stays(entry)));
     (saved.namesakes).retain(|it| it.path().parent() != Some(top));
     (saved.namesakes).extend(namesakes.iter().map(|it| RawPath::of(&top.join(it))));
     let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
     (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
+    remember_absent(saved, top, patterns, earlier);
     let named = patterns
         .iter()
         .map(|it| top.join(it.trim_start_matches(['!', '/'])));
@@ -62,6 +66,27 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     saved.parents.extend(present);
 }
 
+/// Keeps those of the `earlier` entries of `top` that are gone, while a pattern still names them.
+fn remember_absent(
+    saved: &mut Contents,
+    top: &Path,
+    patterns: &[String],
+    mut earlier: Vec<(RawPath, Vec<u8>)>,
+) {
+    let Ok(is_named) = exact_excluder(top, patterns) else {
+        return;
+    };
+    earlier.retain(|(at, _)| at.path().symlink_metadata().is_err());
+    let present = BTreeSet::from_iter(saved.excluded.iter().map(|it| &it.1));
+    let absent = &mut saved.absent;
+    absent.extend(earlier);
+    absent.retain(|(at, identity)| {
+        let at = at.path();
+        !at.starts_with(top) || is_named(&at, true) && !present.contains(identity)
+    });
+    absent.drain(..absent.len().saturating_sub(MAX_ABSENT));
+}
+
 /// Returns the path at which the folder `top` was last shared with patterns.
 pub(super) fn renamed_from(top: &Path, saved: &Contents) -> Option<PathBuf> {
     let (identity, all) = (lasting_identity(top)?, &saved.identities);
@@ -72,7 +97,9 @@ pub(super) fn renamed_from(top: &Path, saved: &Contents) -> Option<PathBuf> {
 
 /// Moves what is known of the entries of the folder `former` to `top`.
 pub(super) fn relocate_entries(saved: &mut Contents, former: &Path, top: &Path) {
-    let identified = saved.excluded.iter_mut().chain(&mut saved.parents);
+    let identified = [&mut saved.excluded, &mut saved.absent, &mut saved.parents]
+        .into_iter()
+        .flatten();
     for path in identified.map(|it| &mut it.0).chain(&mut saved.namesakes) {
         if let Ok(subpath) = path.path().strip_prefix(former) {
             *path = RawPath::of(&under(top, subpath));
