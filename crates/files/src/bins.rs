@@ -137,24 +137,26 @@ pub(crate) fn undo(store: &DiskStore, saved: &Saved, copy: &Path) -> Result<Undo
             && is_same_path(&root.path, copy)
     };
     store.unshare_if(is_undone).while_doing(doing)?;
-    let is_kept = saved.edit_blocking(|saved| {
+    let version = undone.version.map(|it| it.to_string());
+    let is_its_version = saved.edit_blocking(|saved| {
         let kept = saved.downloads.values_mut().filter(|it| it.is_at(copy));
-        let mut is_kept = false;
+        let mut is_its_version = false;
         for record in kept {
+            // What is undone may be the download of another share.
+            is_its_version |= (record.current()).is_none_or(|it| Some(&it.cid) == version.as_ref());
             record.reopen();
             record
                 .arrived
                 .iter_mut()
                 .for_each(|it| it.conflicts.clear());
-            is_kept = true;
         }
-        is_kept
+        is_its_version
     })?;
     let changes = undone.changes.into_iter();
     Ok(Undone {
         path: copy.display().to_string(),
         changes: Vec::from_iter(changes.map(|(at, it)| Change::of_undo(copy, &at, it))),
-        is_held: is_kept && undone.version.is_some(),
+        is_held: is_its_version && undone.version.is_some(),
     })
 }
 

@@ -59,6 +59,7 @@ impl Change {
             update::Reverted::Removed => (ChangeKind::Removed, None),
             update::Reverted::Moved(from) => (ChangeKind::Moved, Some(from)),
             update::Reverted::Kept(earlier) => (ChangeKind::Kept, earlier),
+            update::Reverted::Missing => (ChangeKind::Deleted, None),
         };
         Self::new(&under(out, below), kind, other)
     }

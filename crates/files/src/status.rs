@@ -202,10 +202,9 @@ impl Service {
             if files.iter().any(is_inside)
                 && let Some(why) = store.problem_for_others(&root.cid)
             {
-                problems.push(format!(
-                    "receivers cannot get all of {}: {why}",
-                    name(&root.path)
-                ));
+                // The versions of one path often have the same problem.
+                let problem = format!("receivers cannot get all of {}: {why}", name(&root.path));
+                problems.extend(Some(problem).filter(|it| !problems.contains(it)));
                 recovered.retain(|file| !is_inside(file));
             }
         }

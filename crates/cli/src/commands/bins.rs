@@ -40,7 +40,10 @@ pub(crate) fn undo(args: &UndoArgs, output: Output) -> Result<(), Failure> {
             .undo(&args.path),
     )?;
     let path = one_line(&undone.path);
-    let changes = changes::lines(&undone.changes, &undone.path, true);
+    let changes = match undone.changes.is_empty() {
+        true => ", but no file that it has changed was still in place".to_owned(),
+        false => changes::lines(&undone.changes, &undone.path, true),
+    };
     output.result(
         &undone,
         format_args!("{path}: the last change is undone{changes}"),

@@ -20,6 +20,9 @@ use crate::{limits, settings};
 /// The maximum number of paths of each kind that the text names.
 const MAX_NAMED: usize = 5;
 
+const MISSING: &str = "missing: it was moved or deleted, or its disk is not mounted; put it back, or \
+                       repeat `get --keep`, for a moved copy with --update and its new path";
+
 /// Runs `peerglass get --keep`.
 pub(crate) async fn hand_over(
     args: &GetArgs,
@@ -54,11 +57,7 @@ pub(crate) fn describe(kept: &Kept, indent: &str) -> String {
     let mut text = match kept.state {
         KeptState::Fetching => format!("fetching, {done} of {total}"),
         KeptState::Complete => format!("complete ({total})"),
-        KeptState::Missing => {
-            "missing: it was moved or deleted, or its disk is not mounted; put it \
-                               back, or repeat `get --keep`"
-                .into()
-        }
+        KeptState::Missing => MISSING.into(),
         KeptState::Paused => "paused until a daemon runs on its network and in its group".into(),
         _ if kept.problem.is_some() => "waiting".to_owned(),
         _ => "waiting for a source or for its turn".to_owned(),
@@ -75,7 +74,7 @@ pub(crate) fn describe(kept: &Kept, indent: &str) -> String {
     }
     if !lines.is_empty() {
         let remedy = "to move your changes to the bin and get the sender's files, repeat \
-                      `get --keep` with --overwrite";
+                      `get --keep` with --overwrite and without --update";
         lines.push(remedy.to_owned());
     }
     lines.extend(name_some(

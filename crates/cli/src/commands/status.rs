@@ -1,5 +1,6 @@
 //! `peerglass status` and `peerglass stop`: the daemon, and every running `share`.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 
 use indicatif::{HumanBytes, HumanDuration};
@@ -113,7 +114,9 @@ fn relay_lines(status: &Value) -> String {
 }
 
 fn share_lines(status: &Value) -> String {
-    let mut lines: Vec<String> = texts(&status["shares"]).collect();
+    // Each version of a path is a share.
+    let mut seen = BTreeSet::new();
+    let mut lines = Vec::from_iter(texts(&status["shares"]).filter(|it| seen.insert(it.clone())));
     if lines.len() > MAX_NAMED {
         let more = lines.split_off(MAX_NAMED).len();
         lines.push(format!("and {more} more: `peerglass list` shows all"));

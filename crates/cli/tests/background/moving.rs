@@ -55,6 +55,50 @@ fn a_copy_that_takes_the_place_of_another_is_not_undone_from_that_ones_bin() {
 }
 
 #[test]
+fn a_renamed_copy_keeps_its_record_after_clean_and_a_download_to_its_old_name() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    rename(pupil.path("course"), pupil.path("maths")).unwrap();
+    pupil.run(&["clean"]).fine();
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "maths");
+    assert!(tree(&pupil.path("maths")) == tree(&teacher.path("course")));
+    rename(pupil.path("maths"), pupil.path("old")).unwrap();
+    update(&teacher, &pupil, "maths");
+    pupil.run(&["undo", "old"]).fine();
+    assert_eq!(pupil.read("old/sheet"), b"week 1");
+}
+
+#[test]
+fn an_undo_says_what_it_cannot_find_after_a_folder_of_the_copy_was_renamed() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "first");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    pupil.write("course/week/task", "mine");
+    for file in ["course/week/task", "course/week/added"] {
+        teacher.write(file, "the second");
+        update(&teacher, &pupil, "course");
+    }
+    rename(pupil.path("course/week"), pupil.path("course/first")).unwrap();
+    for text in ["no file that it has changed", "not restored: week/task"] {
+        let undone = pupil.run(&["undo", "course"]).fine();
+        assert!(undone.out.contains(text), "{undone:?}");
+    }
+}
+
+#[test]
+fn an_update_that_makes_a_new_copy_inside_the_old_one_warns() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    for (copy, is_inside) in [("course", false), ("course/course", true)] {
+        let updated = update(&teacher, &pupil, copy);
+        assert_eq!(updated.err.contains("a new copy inside"), is_inside);
+    }
+}
+
+#[test]
 fn a_file_that_is_moved_onto_a_private_one_is_private_too() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);
@@ -78,7 +122,7 @@ fn status_says_when_another_download_has_replaced_a_kept_copy() {
     keep();
     teacher.write("other/sheet", "another course");
     let other = share(&teacher, &["other"]).fine().json();
-    let undo = || drop(pupil.run(&["undo", "course"]).fine());
+    let undo = || assert_eq!(pupil.json(&["undo", "--json", "course"])["is_held"], false);
     for remedy in [&undo as &dyn Fn(), &keep] {
         wait_until_complete(&pupil);
         let ticket = field(&other, "ticket");
@@ -161,12 +205,13 @@ fn an_update_in_a_container_is_undone_outside_it() {
         teacher.write("course/sheet", week);
         update(&teacher, &pupil, "course");
     }
+    rename(&copy, pupil.path("moved")).unwrap();
     for week in ["week 22", "week 1"] {
-        pupil.run(&["undo", "course"]).fine();
-        assert_eq!(pupil.read("course/sheet"), week.as_bytes());
+        pupil.run(&["undo", "moved"]).fine();
+        assert_eq!(pupil.read("moved/sheet"), week.as_bytes());
     }
-    pupil.run(&["clean", "--bin", "course"]).fine();
-    pupil.run(&["clean", "--bin", "course"]).fails(3, &[]);
+    pupil.run(&["clean", "--bin", "moved"]).fine();
+    pupil.run(&["clean", "--bin", "moved"]).fails(3, &[]);
 }
 
 #[test]

@@ -151,25 +151,7 @@ fn an_undo_takes_back_what_an_ordinary_download_has_added_since_an_update() {
 }
 
 #[test]
-fn an_undo_with_another_data_directory_changes_nothing() {
-    let (teacher, pupil) = (Home::new(), Home::new());
-    let (_daemon, shared) = publish_to(&teacher, &pupil);
-    pupil.fetch(&shared, "course");
-    teacher.write("course/sheet", "the second week");
-    let shared = share(&teacher, &["course"]).fine().json();
-    run(
-        &pupil,
-        &["get", "--update", field(&shared, "ticket"), "-o", "course"],
-    )
-    .fine();
-    let other = pupil.run(&["undo", "course", "--data-dir", "other"]);
-    other.fails(1, &["has no record of it"]);
-    pupil.run(&["undo", "course"]).fine();
-    assert_eq!(pupil.read("course/sheet"), b"week 1");
-}
-
-#[test]
-fn an_undo_restores_a_copy_of_which_its_data_directory_knows_only_an_older_version() {
+fn an_undo_changes_nothing_if_its_data_directory_has_no_record_or_an_older_one() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);
     pupil.fetch(&shared, "course");
@@ -179,7 +161,11 @@ fn an_undo_restores_a_copy_of_which_its_data_directory_knows_only_an_older_versi
     teacher.write("course/sheet", "the second week");
     teacher.write("course/added", "new");
     update(&teacher, &pupil, "course");
-    pupil.run(&["undo", "course", "--data-dir", "other"]).fine();
+    for directory in ["other", "unused"] {
+        let refused = pupil.run(&["undo", "course", "--data-dir", directory]);
+        refused.fails(1, &["has no record of its last change"]);
+    }
+    pupil.run(&["undo", "course"]).fine();
     assert!(tree(&pupil.path("course")) == before);
 }
 

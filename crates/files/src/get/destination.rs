@@ -141,6 +141,14 @@ impl Policy {
             }
         };
         let merges = self.update && target.out.symlink_metadata().is_ok();
+        if self.update && !merges && !self.is_unattended && self.patterns.is_none() {
+            let (policy, out) = (self.clone(), target.out.clone());
+            blocking(move || {
+                doubt::warn_of_nesting(&out, &policy);
+                Ok(())
+            })
+            .await?;
+        }
         let watch = self.watch(&target.out, get.overwrite).await?;
         let mut scope = Scope {
             bin: Some(watch.bin.clone()),

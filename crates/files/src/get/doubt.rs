@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use peerglass_core::internal::escape::word;
-use peerglass_store::update::Doubt;
+use peerglass_store::update::{Doubt, Origin};
 
+use super::destination::Policy;
 use crate::error::{Code, Error, Held};
 use crate::report::Reporter;
 use crate::text::{count, name};
@@ -30,13 +31,16 @@ pub(super) fn raise(
         }
     };
     if is_unattended {
-        let repeat = format!("repeat `get --keep` with `--update -o {}`", word(out));
+        let repeat = format!(
+            "repeat `get --keep` with --update, and give {} to -o",
+            word(out)
+        );
         let advice = match doubt {
-            Doubt::OtherName => format!("{repeat} and the name that it should follow"),
+            Doubt::OtherName => format!("choose the name that it should follow, {repeat}"),
             Doubt::OtherSender | Doubt::OtherFolder => {
-                format!("wait for a version from the earlier source, or {repeat} to change over")
+                format!("wait for a version from the earlier source. To change over, {repeat}")
             }
-            _ => format!("wait for the next version, or {repeat} to take this one"),
+            _ => format!("wait for the next version. To take this one, {repeat}"),
         };
         let why = format!("{what}. The copy stays as it is: {advice}");
         return Err(Error::new(
@@ -50,4 +54,22 @@ pub(super) fn raise(
         name(out)
     ));
     Ok(())
+}
+
+/// Warns if an update finds nothing at `out`, and puts a whole share inside a download from the same
+/// sender. The user may have run it in the copy. It blocks.
+pub(super) fn warn_of_nesting(out: &Path, policy: &Policy) {
+    let Origin { sender, part, .. } = &policy.origin;
+    let is_from_sender = |folder: &&Path| policy.records.load(folder).origin().sender == *sender;
+    if sender.is_some()
+        && part.as_deref() == Some("")
+        && let Some(outer) = out.ancestors().skip(1).find(is_from_sender)
+    {
+        policy.reporter.warn(format_args!(
+            "{} is a new copy inside an earlier download: to update that download instead, delete \
+             the new copy, and give {} to -o",
+            name(out),
+            word(outer)
+        ));
+    }
 }

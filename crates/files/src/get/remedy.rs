@@ -108,7 +108,8 @@ fn remedy(entry: &download::LeftOut, overwrite: bool) -> &'static str {
         }
         Reason::Exists => "move the existing entries away, or give another output path with -o",
         Reason::Refused(_) if entry.why == Reason::other_disk() => {
-            "fetch the folder that is another disk by itself: add its PATH and `--update -o FOLDER`"
+            "fetch the folder that is another disk by itself: add its PATH and `--update -o \
+             FOLDER`. If the sender has removed such an entry, move it away yourself"
         }
         Reason::Refused(_) if is_read_only(&entry.path) => CLEAR_READ_ONLY,
         Reason::Refused(_) if cfg!(windows) => {

@@ -84,6 +84,8 @@ impl Running {
     /// Describes a download. It blocks.
     pub(crate) fn describe(&self, id: u64, record: &Record, store: &DiskStore) -> Kept {
         let displaced = Bin::of(&record.target()).displaced_since(Mark::default());
+        // Nothing can be undone on a copy that is missing.
+        let displaced = displaced.filter(|_| record.target().exists());
         let kept = Kept {
             bin: displaced.map(|it| it.directory.display().to_string()),
             ..record.describe()

@@ -87,7 +87,8 @@ pub(crate) async fn repair_store(
     };
     let (blocks, ended) = blocking(finish).await?;
     for (root, file) in ended {
-        let why = "that share held the damaged file. Share again to offer the files as they are";
+        let why = "that share held the damaged file. Share again to offer the files as they are, \
+                   with --publish if it had followers";
         record(Repair {
             cid: Some(root.cid.to_string()),
             ..Repair::new(&file, RepairState::Unshared, why)

@@ -121,14 +121,15 @@ impl Bin {
         self.directories().for_each(|it| drop(fs::remove_dir(it)));
     }
 
-    /// Follows a copy that was moved, unless the bin `new` exists already. Returns whether nothing
-    /// stays behind.
+    /// Follows a copy that was moved, unless a bin is beside `new` already. Returns whether nothing
+    /// stays behind. A bin inside a copy moves with it.
     pub(crate) fn move_to(&self, new: &Self) -> bool {
-        let Some(directory) = self.directory() else {
+        let outer = |bin: &Self| bin.directories().find(|it| !it.starts_with(&bin.copy));
+        let Some(directory) = outer(self) else {
             return true;
         };
         let is_moved = |place: PathBuf| rename_new(&directory, &place).is_ok();
-        new.directory().is_none() && new.places().any(is_moved)
+        outer(new).is_none() && new.places().any(is_moved)
     }
 
     /// Returns the end of the history so far.

@@ -257,7 +257,7 @@ impl Operation {
         if self.additions == Additions::Logged {
             return self.log(step);
         } else if self.additions == Additions::LoggedIfPossible && self.log(step).is_err() {
-            // An undo must take back all additions or none.
+            // With half a journal, an undo would take back only some of the additions.
             self.additions = Additions::Unlogged;
             self.discard_journal();
         }

@@ -53,6 +53,7 @@ impl Records {
     #[must_use]
     pub fn claim(&self, out: &Path) -> Record {
         self.follow(out);
+        self.follow_rename(&self.empty(out));
         self.load(out)
     }
 
@@ -66,6 +67,20 @@ impl Records {
                 self.relocate(earlier, &unused);
             }
             self.relocate(moved, out);
+        }
+    }
+
+    /// Follows the copy of `record` if it is gone, and has another name in its directory. The
+    /// record would otherwise be lost before the next command for that copy.
+    fn follow_rename(&self, record: &Record) {
+        if record.destination.symlink_metadata().is_err()
+            && let Some(identity) = read_identity(&record.file)
+            && let Ok(entries) = fs::read_dir(private::parent(&record.destination))
+        {
+            let mut paths = entries.flatten().map(|it| it.path());
+            if let Some(new) = paths.find(|it| lasting_identity(it).as_ref() == Some(&identity)) {
+                self.follow(&new);
+            }
         }
     }
 
@@ -100,6 +115,9 @@ impl Records {
             error.is_some_and(|it| it.kind() == ErrorKind::NotFound)
                 && fs::read_dir(private::parent(path)).is_ok_and(|mut all| all.next().is_some())
         };
+        for destination in Vec::from_iter(self.destinations()) {
+            self.follow_rename(&self.empty(&destination));
+        }
         let mut bins = BTreeMap::new();
         for record in self.files().filter_map(Record::read) {
             let bin = Bin::of(&record.destination);

@@ -17,7 +17,7 @@ use super::scan::matches_entry;
 use super::staging::Staging;
 use crate::displace::{Bin, JOURNAL, Journal, Operation, Step};
 use crate::error::IoContext;
-use crate::paths::{exists, is_directory, is_reachable, leaves, make_parents, under};
+use crate::paths::{exists, is_reachable, leaves, make_parents, under};
 use crate::platform::rename_new;
 use crate::{Cid, Stamp, StorageError, private};
 
@@ -34,6 +34,8 @@ pub enum Reverted {
     Moved(PathBuf),
     /// It was edited since, and stays. The earlier version, if any, stays at this absolute path.
     Kept(Option<PathBuf>),
+    /// The operation has moved it, and the user has since moved or deleted it.
+    Missing,
 }
 
 /// The result of an undo.
@@ -59,10 +61,6 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
         return Err(UpdateError::Missing(journal.directory));
     }
     let mut bases = Record::bases(&journal);
-    // Without the record, every delivered file would count as edited.
-    if bases.iter().any(|it| it.undone.is_some()) && !records.has(copy) {
-        return Err(UpdateError::Unrecorded(journal.directory));
-    }
     let mut record = records.load(copy);
     let paths = Vec::from_iter(journal.steps.iter().flat_map(paths_of).cloned());
     let base = record.excerpt(paths.iter()).into_step();
@@ -76,6 +74,13 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
         operation: Operation::new(bin.clone()),
         changes: BTreeMap::new(),
     };
+    // Without the record, every delivered file would count as edited.
+    if let Some(version) = bases.iter().rev().find_map(|it| it.undone)
+        && record.root != Some(version)
+        && (!records.has(copy) || undo.has_unknown_delivery().doing("read", copy)?)
+    {
+        return Err(UpdateError::Unrecorded(journal.directory));
+    }
     undo.operation.preface = vec![Step::Final, base];
     undo.operation.check_room(paths.iter())?;
     let repositories = undo.changed_repositories().doing("read", copy)?;
@@ -149,6 +154,21 @@ struct Undo<'a> {
 }
 
 impl Undo<'_> {
+    /// Returns whether a file is as the operation has left it, and yet of no recorded version. The
+    /// record is then an older one, of another data directory.
+    fn has_unknown_delivery(&self) -> io::Result<bool> {
+        for step in &self.journal.steps {
+            if let Step::Put { path, new, .. } = step
+                && self.has(path)?
+                && self.has_stamp(path, *new)?
+                && self.is_edited(path, *new)?
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns the Git repositories of the operation in which the user has worked since. That work
     /// may need any of their files.
     fn changed_repositories(&self) -> io::Result<BTreeSet<PathBuf>> {
@@ -183,11 +203,9 @@ impl Undo<'_> {
                 Some(None) => {}
                 old => self.restore(path, old.flatten(), *new)?,
             },
-            Step::Moved(from, to) if is_reachable(copy, to) => {
-                self.move_back(under(copy, to), from)?;
-            }
-            Step::Renamed(path, name) if is_reachable(copy, path) => {
-                self.move_back(under(copy, path).with_file_name(name), path)?;
+            Step::Moved(from, to) => self.move_back(under(copy, to), to, from)?,
+            Step::Renamed(path, name) => {
+                self.move_back(under(copy, path).with_file_name(name), path, path)?;
             }
             // A directory that has got files of the user's stays.
             Step::MadeDirectory(path) if self.has(path)? => self.operation.remove_if_empty(path)?,
@@ -225,16 +243,18 @@ impl Undo<'_> {
         Ok(())
     }
 
-    fn move_back(&mut self, from: PathBuf, subpath: &Path) -> io::Result<()> {
-        if exists(&from)? {
-            let change = match self.make_way(subpath)? {
-                true => {
-                    rename_new(&from, &under(self.copy, subpath)).and(Ok(Reverted::Moved(from)))?
-                }
-                false => Reverted::Kept(Some(from)),
-            };
-            self.changes.insert(subpath.to_owned(), change);
-        }
+    /// Moves `from`, which is in the directory of the subpath `beside`, back to `subpath`.
+    fn move_back(&mut self, from: PathBuf, beside: &Path, subpath: &Path) -> io::Result<()> {
+        let change = match is_reachable(self.copy, beside) && exists(&from)? {
+            true if self.make_way(subpath)? => {
+                rename_new(&from, &under(self.copy, subpath)).and(Ok(Reverted::Moved(from)))?
+            }
+            true => Reverted::Kept(Some(from)),
+            // The step was never taken, or is already undone.
+            false if self.has(subpath)? => return Ok(()),
+            false => Reverted::Missing,
+        };
+        self.changes.insert(subpath.to_owned(), change);
         Ok(())
     }
 
@@ -243,10 +263,15 @@ impl Undo<'_> {
         if is_git_index(subpath) {
             return Ok(false);
         } else if self.records.is_empty() {
-            return Ok(is_directory(&path) || new != Some(Stamp::of(&path.symlink_metadata()?)));
+            return Ok(!self.has_stamp(subpath, new)?);
         }
         let mut delivered = self.records.iter().flat_map(|it| it.versions(subpath));
         Ok(!delivered.any(|entry| matches_entry(&path, entry).unwrap_or(false)))
+    }
+
+    fn has_stamp(&self, subpath: &Path, stamp: Option<Stamp>) -> io::Result<bool> {
+        let found = under(self.copy, subpath).symlink_metadata()?;
+        Ok(!found.is_dir() && stamp == Some(Stamp::of(&found)))
     }
 
     fn has(&self, subpath: &Path) -> io::Result<bool> {
