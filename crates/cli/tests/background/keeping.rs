@@ -187,3 +187,26 @@ fn a_repeated_request_names_what_differs_in_an_old_copy_and_its_remedy_works() {
     );
     assert!(!here.out(&["status"]).contains("which you"));
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_kept_download_says_why_it_waits_on_a_full_data_directory_in_long_tier() {
+    use super::publishing::publish_to;
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let data = pupil.path("data");
+    let Some(_disk) = Small::mount(&data, 10 << 10) else {
+        return test_support::skip(WHY);
+    };
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    let _keeper = node(&pupil, &[]);
+    let request = ["teacher/course", "-o", "course"];
+    keep(&pupil, &request).fine();
+    wait_until_complete(&pupil);
+    std::fs::write(data.join("fill"), vec![0; 10 << 20]).unwrap_err();
+    keep(&pupil, &request).fails(1, &["daemon.json"]);
+    assert_eq!(kept(&pupil)[0]["state"], "complete");
+    teacher.write("course/sheet", "the second week");
+    super::share(&teacher, &["course", "--publish"]).fine();
+    until("it says why", || kept(&pupil)[0]["problem"].is_string());
+}

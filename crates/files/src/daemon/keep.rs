@@ -36,14 +36,19 @@ impl Service {
         let saved = self.saved.load().await?;
         let repeated = saved.downloads.iter().find(|(_, old)| repeats(&new, old));
         let had_arrived = repeated.is_some_and(|(_, old)| old.current().is_some());
+        let halted = repeated.filter(|(id, _)| self.downloads.has(**id));
         let repeated = repeated.map(|(id, _)| *id);
-        if let Some(id) = repeated {
-            self.downloads.end(id).await;
+        if let Some((id, _)) = halted {
+            self.downloads.end(*id).await;
         }
-        let (id, record) = self
+        let inserted = self
             .saved
             .edit(move |it| insert_record(it, repeated, new))
-            .await?;
+            .await;
+        if let Some((id, old)) = halted.filter(|_| inserted.is_err()) {
+            self.start_download(*id, old.clone()).await;
+        }
+        let (id, record) = inserted?;
         let keeper = Keeper::new(self, id, record).await?;
         // The task reports every other outcome.
         let unknown = keeper.await_publication(PUBLICATION_WAIT).await.err();
@@ -66,8 +71,6 @@ impl Service {
         keeper.start();
         // After the timeout, only the status reports a conflict or a difference.
         let _ = tokio::time::timeout(wait, self.downloads.first_activity(id)).await;
-        let latest = self.saved.load().await?.downloads.remove(&id);
-        let record = latest.unwrap_or(record);
         Ok(self.downloads.describe(id, &record, self.node.store()))
     }
 

@@ -94,14 +94,14 @@ impl Keeper {
     pub(super) fn start(self) {
         let running = self.service.downloads.clone();
         let id = self.id;
-        let activity = self.activity.subscribe();
+        let (record, activity) = (self.record.subscribe(), self.activity.subscribe());
         let task = tokio::spawn(async move {
             tokio::select! {
                 never = self.follow() => match never {},
                 never = self.fetch_each_version() => match never {},
             }
         });
-        running.add(id, task, activity);
+        running.add(id, task, record, activity);
     }
 
     /// Waits up to `time` for an acceptable publication, if the download is from a followed peer.

@@ -28,6 +28,8 @@ pub(crate) struct EndDownloads(pub(crate) Running);
 
 struct Task {
     handle: JoinHandle<()>,
+    /// It is newer than the saved one while the disk is full.
+    record: watch::Receiver<Record>,
     activity: watch::Receiver<Activity>,
 }
 
@@ -47,8 +49,19 @@ pub(crate) struct Activity {
 }
 
 impl Running {
-    pub(crate) fn add(&self, id: u64, handle: JoinHandle<()>, activity: watch::Receiver<Activity>) {
-        if let Some(earlier) = self.tasks().insert(id, Task { handle, activity }) {
+    pub(crate) fn add(
+        &self,
+        id: u64,
+        handle: JoinHandle<()>,
+        record: watch::Receiver<Record>,
+        activity: watch::Receiver<Activity>,
+    ) {
+        let task = Task {
+            handle,
+            record,
+            activity,
+        };
+        if let Some(earlier) = self.tasks().insert(id, task) {
             earlier.handle.abort();
         }
     }
@@ -63,6 +76,7 @@ impl Running {
         if let Some(Task {
             handle,
             mut activity,
+            ..
         }) = task
         {
             handle.abort();
@@ -82,7 +96,10 @@ impl Running {
     }
 
     /// Describes a download. It blocks.
-    pub(crate) fn describe(&self, id: u64, record: &Record, store: &DiskStore) -> Kept {
+    pub(crate) fn describe(&self, id: u64, saved: &Record, store: &DiskStore) -> Kept {
+        let state = |it: &Task| (it.record.borrow().clone(), it.activity.borrow().clone());
+        let (record, activity) = self.tasks().get(&id).map(state).unzip();
+        let record = record.as_ref().unwrap_or(saved);
         let displaced = Bin::of(&record.target()).displaced_since(Mark::default());
         // Nothing can be undone on a copy that is missing.
         let displaced = displaced.filter(|_| record.target().exists());
@@ -90,7 +107,7 @@ impl Running {
             bin: displaced.map(|it| it.directory.display().to_string()),
             ..record.describe()
         };
-        let Some(activity) = self.tasks().get(&id).map(|it| it.activity.borrow().clone()) else {
+        let Some(activity) = activity else {
             return kept;
         };
         let (state, (done, total)) = match (record.current(), activity.progress) {
