@@ -330,3 +330,27 @@ async fn a_stalled_download_does_not_hide_its_directories_from_another_fetch() {
     wait_until(&ben, |all| all[0].done > 0).await;
     assert_eq!(ben.contents(&share.ticket, &[]).await.unwrap().len(), 2);
 }
+
+#[tokio::test]
+async fn a_name_is_not_published_after_unshare_although_its_content_has_another() {
+    let world = World::new();
+    let anna = world.open("anna", loopback()).await;
+    let first = publish(&world, &anna, "one").await;
+    fs::rename(world.path("course"), world.path("physics")).unwrap();
+    let published = ShareOptions::new().publish(true);
+    let renamed = anna.share_with(world.path("physics"), published).await;
+    assert_eq!(renamed.unwrap().cid, first.cid);
+    let ben = world.open("ben", joining(&anna).await).await;
+    ben.follow(&first.ticket, Some("anna")).await.unwrap();
+    anna.unshare(world.path("course")).await.unwrap();
+    let options = GetOptions::new().keep(true);
+    // The new publication may arrive before the request or after it.
+    let is_told = |text: &str| text.contains("publishes only physics");
+    match ben
+        .get_with("anna/course", world.path("copy"), options)
+        .await
+    {
+        Ok(_) => wait_until(&ben, |all| all[0].problem.as_deref().is_some_and(is_told)).await,
+        Err(why) => assert!(is_told(&why.to_string()), "{why}"),
+    }
+}

@@ -97,13 +97,13 @@ impl DiskStore {
                 && root.audience.admits(group)
         };
         let roots = Vec::from_iter(self.roots()?.into_iter().filter(is_shared));
-        let shared: BTreeSet<Cid> = roots.iter().map(|root| root.cid).collect();
         let sources = self.sources(&before, &shares, &roots);
         let all = before.into_iter().chain(shares);
         let mut all: BTreeMap<Vec<u8>, Entry> =
             all.map(|entry| (entry.name.clone(), entry)).collect();
-        let has_ended = all.values().any(|entry| !shared.contains(&entry.cid));
-        all.retain(|_, entry| shared.contains(&entry.cid));
+        let is_current = |entry: &Entry| roots.iter().any(|root| sources.is_of(entry, root));
+        let has_ended = !all.values().all(is_current);
+        all.retain(|_, entry| is_current(entry));
         findable.retain(|cid| all.values().any(|entry| entry.cid == *cid));
         let public = all.values().filter(|entry| findable.contains(&entry.cid));
         let public: Vec<Entry> = public.cloned().collect();

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use data_encoding::HEXLOWER;
 use peerglass_core::wire::put_bytes_field;
 
+use super::record::Root;
 use crate::fields::{Fields, path_bytes, path_from};
 use crate::notes::{Lineage, MAX_TAGS, TAG_BYTES, tag};
 use crate::own;
@@ -64,6 +65,13 @@ impl Sources {
 
     pub(super) fn knows(&self, name: &[u8]) -> bool {
         self.current(name).is_some()
+    }
+
+    /// Returns whether `share` is published from `root`, and not merely has the same content. Only
+    /// the last names of the paths are compared, because a home directory may have moved.
+    pub(super) fn is_of(&self, share: &Entry, root: &Root) -> bool {
+        let has_its_name = |it: &Source| it.path.file_name() == root.path.file_name();
+        root.cid == share.cid && self.current(&share.name).is_none_or(has_its_name)
     }
 
     /// Records that `share` is published from `path`.
