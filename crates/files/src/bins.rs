@@ -175,7 +175,7 @@ pub(crate) fn empty(copy: &Path) -> Result<Binned, Error> {
 
 fn nothing_to_undo(bin: &Bin) -> String {
     let mut above = bin.copy().ancestors().skip(1);
-    let above = above.find(|up| Bin::of(up).directory().is_some());
+    let above = above.find(|up| Bin::of(up).can_undo());
     match (bin.directory(), above) {
         (Some(_), _) if bin.size().0 == 0 => "every change is undone or has expired".to_owned(),
         (Some(directory), _) => format!(

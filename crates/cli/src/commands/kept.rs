@@ -20,8 +20,9 @@ use crate::{limits, settings};
 /// The maximum number of paths of each kind that the text names.
 const MAX_NAMED: usize = 5;
 
-const MISSING: &str = "missing: it was moved or deleted, or its disk is not mounted; put it back, or \
-                       repeat `get --keep`, for a moved copy with --update and its new path";
+const MISSING: &str = "missing: it was moved or deleted, or its disk is not mounted; put it back, \
+                       or repeat `get --keep`. If it has moved, `unshare` this path, and keep the \
+                       new one with --update";
 
 /// Runs `peerglass get --keep`.
 pub(crate) async fn hand_over(

@@ -140,7 +140,12 @@ fn share_names_each_excluded_file_that_may_be_shared_under_another_name() {
     ] {
         teacher.write(&format!("course/{file}"), "1");
     }
-    let patterns = ["--exclude=*-key.pdf", "--exclude=/exam.pdf"];
+    teacher.write("course/2025/1-key.pdf", "another file");
+    let patterns = [
+        "--exclude=*-key.pdf",
+        "--exclude=/exam.pdf",
+        "--exclude=/2025/",
+    ];
     share(&teacher, &[&["course"], &patterns[..]].concat()).fine();
     teacher.write("course/1-answers.pdf", "saved anew");
     for file in ["course/1-key.pdf", "course/2-key.pdf"] {
@@ -182,10 +187,10 @@ fn an_entry_that_has_left_its_share_is_excluded_when_it_returns_until_it_is_lift
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);
     for (file, text) in [("sheet", "1"), ("exam", "22"), ("key/a", "4444")] {
-        teacher.write(&format!("course/{file}"), text);
+        teacher.write(&format!("term/course/{file}"), text);
     }
     let bytes = |patterns: &[&str]| {
-        let shared = share(&teacher, &[&["course"], patterns].concat()).fine();
+        let shared = share(&teacher, &[&["term/course"], patterns].concat()).fine();
         shared.json()["bytes"].clone()
     };
     let move_both = |old: [&str; 2], new: [&str; 2]| {
@@ -194,14 +199,48 @@ fn an_entry_that_has_left_its_share_is_excluded_when_it_returns_until_it_is_lift
         }
     };
     assert_eq!(bytes(&["--exclude=/exam", "--exclude=/key/"]), 1);
-    move_both(["course/exam", "course/key"], ["a", "b"]);
-    assert_eq!([bytes(&[]), bytes(&[])], [1, 1]);
-    move_both(["a", "b"], ["course/a", "course/b"]);
+    move_both(["term/course/exam", "term/course/key"], ["a", "b"]);
     assert_eq!(bytes(&[]), 1);
-    move_both(["course/a", "course/b"], ["a", "b"]);
+    teacher.write("term/course/week/empty", "");
+    for related in ["term", "term/course/week"] {
+        share(&teacher, &[related]).fine();
+    }
+    move_both(["a", "b"], ["term/course/a", "term/course/b"]);
+    assert_eq!(bytes(&[]), 1);
+    move_both(["term/course/a", "term/course/b"], ["a", "b"]);
     assert_eq!([bytes(&[]), bytes(&["--exclude=!/a"])], [1, 1]);
-    move_both(["a", "b"], ["course/c", "course/d"]);
+    move_both(["a", "b"], ["term/course/c", "term/course/d"]);
     assert_eq!(bytes(&[]), 3);
+    rename(teacher.path("term/course/d"), teacher.path("term/course/e")).unwrap();
+    assert_eq!([bytes(&["--exclude=!/e"]), bytes(&[])], [7, 7]);
+}
+
+#[test]
+fn share_warns_if_it_cannot_save_its_patterns() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/exam", "secret");
+    teacher.write("data/peerglass/daemon.json", "damaged");
+    let shared = share(&teacher, &["course", "--exclude=exam"]).fine();
+    assert!(shared.err.contains("will lack new patterns"), "{shared:?}");
+}
+
+#[test]
+fn a_new_subfolder_of_a_renamed_share_is_no_copy_of_that_share() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/exam", "22");
+    share(&teacher, &["course", "--exclude=/exam"]).fine();
+    teacher.write("course/2026/sheet", "1");
+    rename(
+        teacher.path("course/exam"),
+        teacher.path("course/2026/exam"),
+    )
+    .unwrap();
+    rename(teacher.path("course"), teacher.path("physics")).unwrap();
+    let bytes = |arguments: &[&str]| share(&teacher, arguments).fine().json()["bytes"].clone();
+    assert_eq!(bytes(&["physics"]), 1);
+    assert_eq!(bytes(&["physics", "--exclude=!/2026/exam"]), 3);
 }
 
 #[test]

@@ -82,7 +82,7 @@ fn an_undo_says_what_it_cannot_find_after_a_folder_of_the_copy_was_renamed() {
         update(&teacher, &pupil, "course");
     }
     rename(pupil.path("course/week"), pupil.path("course/first")).unwrap();
-    for text in ["no file that it has changed", "not restored: week/task"] {
+    for text in ["has changed no file", "not restored: week/task"] {
         let undone = pupil.run(&["undo", "course"]).fine();
         assert!(undone.out.contains(text), "{undone:?}");
     }
@@ -96,6 +96,18 @@ fn an_update_that_makes_a_new_copy_inside_the_old_one_warns() {
         let updated = update(&teacher, &pupil, copy);
         assert_eq!(updated.err.contains("a new copy inside"), is_inside);
     }
+}
+
+#[test]
+fn an_interrupted_update_moves_with_its_copy() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    pupil.write(".course.peerglass-update/new/sheet", "half");
+    rename(pupil.path("course"), pupil.path("maths")).unwrap();
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "maths");
+    assert!(!pupil.has(".course.peerglass-update") && !pupil.has(".maths.peerglass-update"));
 }
 
 #[test]

@@ -56,8 +56,8 @@ pub(super) fn raise(
     Ok(())
 }
 
-/// Warns if an update finds nothing at `out`, and puts a whole share inside a download from the same
-/// sender. The user may have run it in the copy. It blocks.
+/// Warns if an update finds nothing at `out`, and puts a whole share inside a download from the
+/// same sender. The user may have run it in the copy. It blocks.
 pub(super) fn warn_of_nesting(out: &Path, policy: &Policy) {
     let Origin { sender, part, .. } = &policy.origin;
     let is_from_sender = |folder: &&Path| policy.records.load(folder).origin().sender == *sender;
@@ -66,7 +66,7 @@ pub(super) fn warn_of_nesting(out: &Path, policy: &Policy) {
         && let Some(outer) = out.ancestors().skip(1).find(is_from_sender)
     {
         policy.reporter.warn(format_args!(
-            "{} is a new copy inside an earlier download: to update that download instead, delete \
+            "{} is a new copy inside an earlier download: only if both are the same folder, delete \
              the new copy, and give {} to -o",
             name(out),
             word(outer)

@@ -103,7 +103,12 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
         Some(identity) => saved.identities.iter().all(|it| it.1 != identity),
         None => saved.excludes.iter().all(|it| it.0.path() != folder),
     };
-    is_new.then(|| originals(folder, saved).find(|it| !it.exists()))?
+    // A folder that was renamed is not gone, even if its entries have moved into a subfolder.
+    let is_above = |old: &Path| {
+        let mut above = folder.ancestors().skip(1).filter_map(lasting_identity);
+        above.any(|id| (saved.identities.iter()).any(|it| it.1 == id && it.0.path() == old))
+    };
+    is_new.then(|| originals(folder, saved).find(|it| !it.exists() && !is_above(it)))?
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

@@ -65,6 +65,9 @@ pub(crate) struct Listing {
     /// The excluded entries that other shares have, by the paths of those shares.
     #[serde(default)]
     elsewhere: BTreeMap<String, Vec<String>>,
+    /// Why the patterns could not be saved.
+    #[serde(default)]
+    pub(super) unsaved: Option<String>,
 }
 
 impl Decisions {
@@ -116,6 +119,7 @@ impl Decisions {
             excluded: Vec::from_iter(self.remembered().iter().map(|it| shown(it))),
             repositories: self.repositories,
             elsewhere,
+            unsaved: None,
         }
     }
 }
@@ -133,6 +137,12 @@ impl Listing {
                 "excluded from {path}: {} and {}{names}",
                 count(self.files as u64, "file"),
                 count(self.folders as u64, "folder")
+            ));
+        }
+        if let Some(why) = self.unsaved {
+            reporter.warn(format_args!(
+                "the next `share` of {path} will lack new patterns, unless you repeat them: {}",
+                one_line(why)
             ));
         }
         for (share, entries) in self.elsewhere {

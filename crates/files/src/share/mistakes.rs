@@ -54,7 +54,7 @@ fn check_nesting(paths: &[&Path]) -> Result<(), Error> {
         if let Some(inner) = locations.iter().position(is_inside) {
             let why = format!(
                 "it is inside {}, as if the shell had expanded a pattern of --exclude: quote the \
-                 pattern",
+                 pattern, and give each pattern an --exclude of its own",
                 name(outer)
             );
             let doing = format!("share {}", name(paths[inner]));

@@ -195,7 +195,9 @@ pub(crate) async fn import_share(
         namesakes: decisions.namesakes(),
         unread: left_out(|why| why.is_failure() || matches!(why, Why::Unreadable(_))),
     };
-    (service.persist_share(shared.ticket.cid, request, omitted)).await;
+    let saved = service
+        .persist_share(shared.ticket.cid, request, omitted)
+        .await;
     let private = [
         decisions.excluded.clone(),
         left_out(|why| why == Why::Hidden),
@@ -203,7 +205,14 @@ pub(crate) async fn import_share(
     .concat();
     let held = withdraw(node, shared.ticket.cid, &top, private).await?;
     let mut share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
-    share.listing = Some(decisions.into_listing(&top, &held));
+    let mut listing = decisions.into_listing(&top, &held);
+    if let Err(why) = saved {
+        match has_patterns {
+            true => listing.unsaved = Some(why.to_string()),
+            false => service.reporter.warn(why),
+        }
+    }
+    share.listing = Some(listing);
     Ok((share, shared.ticket))
 }
 
@@ -225,26 +234,32 @@ async fn withdraw(
 impl Service {
     /// Records the current settings of the share `root`. It is unlisted until a request lists it
     /// again.
-    async fn persist_share(&self, root: Cid, request: &ShareRequest, omitted: Omitted) {
+    async fn persist_share(
+        &self,
+        root: Cid,
+        request: &ShareRequest,
+        omitted: Omitted,
+    ) -> Result<(), Error> {
         // An `anywhere` node has a throwaway peer id, so its tickets do not survive a restart.
         let survives_restart = self.is_daemon && !self.node.is_anywhere();
         let scope = self.scope();
         let swarm = request.swarm;
         let is_once = request.once.is_some();
         let request = request.clone();
-        self.persist(move |saved| {
-            if !is_once {
-                excludes::record(saved, &request, &omitted);
-            }
-            saved.listed.retain(|offer| !offer.is(&root));
-            let root = root.to_string();
-            match (is_once, survives_restart) {
-                (true, _) => None,
-                (false, true) => saved.shares.insert(root, HandedShare { scope, swarm }),
-                (false, false) => saved.shares.remove(&root),
-            };
-        })
-        .await;
+        self.saved
+            .edit(move |saved| {
+                if !is_once {
+                    excludes::record(saved, &request, &omitted);
+                }
+                saved.listed.retain(|offer| !offer.is(&root));
+                let root = root.to_string();
+                match (is_once, survives_restart) {
+                    (true, _) => None,
+                    (false, true) => saved.shares.insert(root, HandedShare { scope, swarm }),
+                    (false, false) => saved.shares.remove(&root),
+                };
+            })
+            .await
     }
 
     /// Ends the shares that `remove` takes out of the store, and returns them.

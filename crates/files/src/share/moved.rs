@@ -4,7 +4,7 @@
 //! about names, so its file is followed only while it keeps its name: programs rename `a.tmp` to
 //! `a.pdf`, and scripts `draft-1.pdf` to `1.pdf`, in order to publish it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -54,8 +54,8 @@ pub(super) fn following_moves(
     })
 }
 
-/// Paths at which entries were, with their identities.
-type Departed = Vec<(PathBuf, Vec<u8>)>;
+/// The paths at which entries were, by their identities.
+type Departed = BTreeMap<Vec<u8>, PathBuf>;
 type Matcher = Box<dyn Fn(&Path, bool) -> bool + Send + Sync>;
 
 /// A search of one folder for the excluded entries that have left their paths.
@@ -77,7 +77,7 @@ struct Search {
     found: Vec<(PathBuf, bool)>,
     /// The old and new paths of `parents`.
     renames: Vec<(PathBuf, PathBuf)>,
-    /// The same of the files that have left their wildcard.
+    /// The old and new paths of the files that have left their wildcard.
     released: Vec<(PathBuf, PathBuf)>,
     /// The `entries` whose fate is known.
     explained: BTreeSet<PathBuf>,
@@ -90,8 +90,8 @@ impl Search {
         let matches = excluder(folder, patterns)?;
         let entries = departed(folder, &saved.excluded);
         // Namesakes are known only within the share whose patterns have excluded an entry.
-        let own = entries.iter().filter(|(at, _)| matches(at, true));
-        let names = own.map(|(at, _)| (Name::of(at), at.symlink_metadata().is_err()));
+        let own = entries.values().filter(|at| matches(at, true));
+        let names = own.map(|at| (Name::of(at), at.symlink_metadata().is_err()));
         let namesakes = saved.namesakes.iter().map(RawPath::path);
         let namesakes = namesakes
             .filter(|it| it.parent().is_some_and(|share| share.starts_with(folder)))
@@ -122,10 +122,7 @@ impl Search {
         let identity = (is_directory || self.seeks_files())
             .then(|| lasting_identity(entry))
             .flatten();
-        let old_path = |all: &Departed| {
-            let same = all.iter().find(|(_, it)| identity.as_ref() == Some(it));
-            same.map(|(at, _)| at.clone())
-        };
+        let old_path = |all: &Departed| all.get(identity.as_ref()?).cloned();
         let former = old_path(&self.entries).or_else(|| old_path(&self.absent));
         let former_parent = old_path(&self.parents);
         self.explained.extend(former.clone());
@@ -187,14 +184,17 @@ impl Search {
         Ok(all)
     }
 
-    fn lost(&self) -> Vec<PathBuf> {
+    fn lost(&self) -> BTreeSet<PathBuf> {
         let found = Vec::from_iter(self.found.iter().map(|(entry, _)| Name::of(entry)));
-        let is_found = |at: &Path| {
+        let is_found = |identity: &Vec<u8>, at: &Path| {
             let name = Name::of(at);
             let has_moved_along = |(old, new): &(PathBuf, PathBuf)| {
                 at.strip_prefix(old).is_ok_and(|it| new.join(it).exists())
             };
-            let is_inside = |it: &PathBuf| at.file_name().is_some_and(|at| it.join(at).exists());
+            let is_inside = |folder: &PathBuf| {
+                let moved = at.file_name().map(|it| folder.join(it));
+                moved.is_some_and(|it| lasting_identity(&it).as_ref() == Some(identity))
+            };
             self.explained.contains(at)
                 || self.excluded_folders.iter().any(is_inside)
                 || found.iter().any(|it| name.resembles(it))
@@ -209,9 +209,10 @@ impl Search {
         let may_be_shared = |at: &Path| {
             (self.matches_exactly)(at, true) || (self.matches)(at, true) && is_document(at)
         };
-        let mut lost = Vec::from_iter(self.entries.iter().map(|(at, _)| at.clone()));
-        lost.retain(|at| at.symlink_metadata().is_err() && may_be_shared(at) && !is_found(at));
-        lost
+        let lost = self.entries.iter().filter(|(identity, at)| {
+            at.symlink_metadata().is_err() && may_be_shared(at) && !is_found(identity, at)
+        });
+        lost.map(|(_, at)| at.clone()).collect()
     }
 }
 
@@ -224,7 +225,7 @@ fn relocated(pattern: &str, from: &str, to: &str) -> Option<String> {
 
 /// Returns those of the `known` entries below `folder` that are no longer at their paths.
 fn departed(folder: &Path, known: &[(RawPath, Vec<u8>)]) -> Departed {
-    let mut all = Vec::from_iter(known.iter().map(|(at, it)| (at.path(), it.clone())));
-    all.retain(|(at, it)| at.starts_with(folder) && lasting_identity(at).as_ref() != Some(it));
-    all
+    let all = known.iter().map(|(at, it)| (it.clone(), at.path()));
+    all.filter(|(it, at)| at.starts_with(folder) && lasting_identity(at).as_ref() != Some(it))
+        .collect()
 }

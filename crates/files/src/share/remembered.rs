@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use peerglass_store::internal::{lasting_identity, under};
 
 use super::listing::Omitted;
+use super::walk::walk;
+use crate::error::Error;
 use crate::patterns::{exact_excluder, excluder};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
@@ -32,6 +34,7 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
         let folder = Some(folder.path()).filter(|it| it != top && overlap(it, top))?;
         excluder(&folder, patterns).ok()
     }));
+    let is_others = |entry: &Path| others.iter().any(|it| it(entry, !entry.is_file()));
     let own = excluder(top, patterns).ok();
     let stays = |entry: &RawPath| {
         let entry = entry.path();
@@ -41,15 +44,14 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
         let is_directory = !entry.is_file();
         let is_own =
             new.contains(&entry) || own.as_ref().is_some_and(|it| it(&entry, is_directory));
-        unread.iter().any(|it| subpath.starts_with(it))
-            || !is_own && others.iter().any(|it| it(&entry, is_directory))
+        unread.iter().any(|it| subpath.starts_with(it)) || !is_own && is_others(&entry)
     };
     let earlier = Vec::from_iter(saved.excluded.extract_if(.., |(entry, _)| !stays(entry)));
     (saved.namesakes).retain(|it| it.path().parent() != Some(top));
     (saved.namesakes).extend(namesakes.iter().map(|it| RawPath::of(&top.join(it))));
     let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
     (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
-    remember_absent(saved, top, patterns, earlier);
+    remember_absent(saved, top, patterns, earlier, &is_others);
     let named = patterns
         .iter()
         .map(|it| top.join(it.trim_start_matches(['!', '/'])));
@@ -66,25 +68,51 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     saved.parents.extend(present);
 }
 
-/// Keeps those of the `earlier` entries of `top` that are gone, while a pattern still names them.
+/// Keeps those of the `earlier` entries of `top` that are gone, while one of its `patterns` names
+/// them. An entry stays too if it `is_others`, which means that a related share excludes it.
 fn remember_absent(
     saved: &mut Contents,
     top: &Path,
     patterns: &[String],
-    mut earlier: Vec<(RawPath, Vec<u8>)>,
+    earlier: Vec<(RawPath, Vec<u8>)>,
+    is_others: &dyn Fn(&Path) -> bool,
 ) {
     let Ok(is_named) = exact_excluder(top, patterns) else {
         return;
     };
-    earlier.retain(|(at, _)| at.path().symlink_metadata().is_err());
-    let present = BTreeSet::from_iter(saved.excluded.iter().map(|it| &it.1));
     let absent = &mut saved.absent;
-    absent.extend(earlier);
-    absent.retain(|(at, identity)| {
+    absent.extend(earlier.into_iter().filter(|(at, _)| {
         let at = at.path();
-        !at.starts_with(top) || is_named(&at, true) && !present.contains(identity)
+        is_named(&at, true) && at.symlink_metadata().is_err()
+    }));
+    let is_own = |at: &RawPath| is_named(&at.path(), true);
+    let mut present = BTreeSet::from_iter(saved.excluded.iter().map(|it| it.1.clone()));
+    if absent.iter().any(|(at, _)| is_own(at)) {
+        present.extend(lifted(top, patterns).unwrap_or_default());
+    }
+    absent.retain(|(at, identity)| match is_own(at) {
+        true => !present.contains(identity),
+        false => !at.path().starts_with(top) || is_others(&at.path()),
     });
     absent.drain(..absent.len().saturating_sub(MAX_ABSENT));
+}
+
+/// Returns the identities of the entries of `top` that an exception among `patterns` shares.
+fn lifted(top: &Path, patterns: &[String]) -> Result<Vec<Vec<u8>>, Error> {
+    let exceptions = patterns.iter().filter_map(|it| it.strip_prefix('!'));
+    let exceptions = Vec::from_iter(exceptions.map(str::to_owned));
+    let mut identities = Vec::new();
+    if !exceptions.is_empty() {
+        let (excludes, is_exception) = (excluder(top, patterns)?, excluder(top, &exceptions)?);
+        walk(top, true, |entry, is_directory| {
+            let is_excluded = excludes(entry, is_directory);
+            if !is_excluded && is_exception(entry, is_directory) {
+                identities.extend(lasting_identity(entry));
+            }
+            is_excluded
+        })?;
+    }
+    Ok(identities)
 }
 
 /// Returns the path at which the folder `top` was last shared with patterns.

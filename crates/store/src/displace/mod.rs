@@ -132,6 +132,16 @@ impl Bin {
         outer(new).is_none() && new.places().any(is_moved)
     }
 
+    /// Returns whether an operation is left to undo.
+    #[must_use]
+    pub fn can_undo(&self) -> bool {
+        let mut journals = self
+            .operations()
+            .into_iter()
+            .flat_map(|it| Journal::read(it.1));
+        journals.any(|it| it.can_be_undone())
+    }
+
     /// Returns the end of the history so far.
     #[must_use]
     pub fn mark(&self) -> Mark {

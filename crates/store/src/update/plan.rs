@@ -45,7 +45,8 @@ pub enum UpdateError {
     /// The data directory has no record of the download that is to be undone.
     #[error(
         "this data directory has no record of its last change: give the one that made that \
-         with --data-dir, or first `get` the present version there again. The earlier files are in {}",
+         with --data-dir, or first `get` the present version there again. The earlier files are \
+         in {}",
         .0.display()
     )]
     Unrecorded(PathBuf),

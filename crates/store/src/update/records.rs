@@ -16,9 +16,9 @@ use super::record::Record;
 use super::record_format::{read_destination, read_identity, read_root};
 use crate::displace::Bin;
 use crate::fields::path_bytes;
-use crate::own::RECORDS;
-use crate::paths::{with_resolved_parent, with_suffix};
-use crate::platform::lasting_identity;
+use crate::own::{RECORDS, STAGING};
+use crate::paths::{hidden_beside, with_resolved_parent, with_suffix};
+use crate::platform::{lasting_identity, rename_new};
 use crate::{Cid, HashKind, StorageError, private};
 
 /// The extension of an empty record that only locates a bin.
@@ -53,7 +53,7 @@ impl Records {
     #[must_use]
     pub fn claim(&self, out: &Path) -> Record {
         self.follow(out);
-        self.follow_rename(&self.empty(out));
+        self.follow_renames([out.to_owned()]);
         self.load(out)
     }
 
@@ -70,16 +70,26 @@ impl Records {
         }
     }
 
-    /// Follows the copy of `record` if it is gone, and has another name in its directory. The
-    /// record would otherwise be lost before the next command for that copy.
-    fn follow_rename(&self, record: &Record) {
-        if record.destination.symlink_metadata().is_err()
-            && let Some(identity) = read_identity(&record.file)
-            && let Ok(entries) = fs::read_dir(private::parent(&record.destination))
+    /// Follows those of the `copies` that are gone, and have another name in their directory. Their
+    /// records would otherwise be lost before the next command for them.
+    fn follow_renames(&self, copies: impl IntoIterator<Item = PathBuf>) {
+        let mut gone = BTreeMap::<PathBuf, Vec<_>>::new();
+        for copy in copies
+            .into_iter()
+            .filter(|it| it.symlink_metadata().is_err())
         {
-            let mut paths = entries.flatten().map(|it| it.path());
-            if let Some(new) = paths.find(|it| lasting_identity(it).as_ref() == Some(&identity)) {
-                self.follow(&new);
+            let record = self.empty(&copy);
+            if let Some(identity) = read_identity(&record.file) {
+                let directory = private::parent(&record.destination).to_owned();
+                gone.entry(directory).or_default().push(identity);
+            }
+        }
+        for (directory, identities) in gone {
+            let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+            let is_copy =
+                |path: &PathBuf| lasting_identity(path).is_some_and(|it| identities.contains(&it));
+            for path in Vec::from_iter(entries.map(|it| it.path()).filter(is_copy)) {
+                self.follow(&path);
             }
         }
     }
@@ -115,9 +125,7 @@ impl Records {
             error.is_some_and(|it| it.kind() == ErrorKind::NotFound)
                 && fs::read_dir(private::parent(path)).is_ok_and(|mut all| all.next().is_some())
         };
-        for destination in Vec::from_iter(self.destinations()) {
-            self.follow_rename(&self.empty(&destination));
-        }
+        self.follow_renames(self.destinations());
         let mut bins = BTreeMap::new();
         for record in self.files().filter_map(Record::read) {
             let bin = Bin::of(&record.destination);
@@ -166,6 +174,9 @@ impl Records {
         if new.save().is_ok() {
             let _ = fs::remove_file(old_file);
         }
+        // An interrupted update resumes there, and nothing else would remove its files.
+        let [from, to] = [old_bin.copy(), out].map(|it| hidden_beside(it, STAGING));
+        let _ = rename_new(&from, &to);
         if !old_bin.move_to(&Bin::of(out)) {
             let _ = self.add_bin(&old_bin);
         }

@@ -46,7 +46,8 @@ impl Keeper {
         if is_missing {
             let why = "it was moved or deleted, is empty, or its disk is not mounted: put it back \
                        or mount the disk. If it is gone for good, repeat `get --keep` for a new \
-                       copy, or end it with `unshare`";
+                       copy. If it has moved, `unshare` this path, and repeat `get --keep` with \
+                       --update and the new one";
             let doing = format!("update {}", name(&target));
             return Err(Error::new(Code::Failed, doing, why));
         }
@@ -106,7 +107,7 @@ impl Keeper {
                 return Ok(());
             }
             let why = "another download is kept there: give another path with -o, or add --update \
-                       to replace that one and its files";
+                       to keep this one instead. Your own changes stay";
             let doing = format!("keep it in {}", name(&target));
             Err(Error::new(Code::Usage, doing, why))
         })
