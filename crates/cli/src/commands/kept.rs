@@ -74,8 +74,8 @@ pub(crate) fn describe(kept: &Kept, indent: &str) -> String {
         lines.extend(name_some(paths, before, after));
     }
     if !lines.is_empty() {
-        let remedy = "to move your changes to the bin and get the sender's files, repeat \
-                      `get --keep` with --overwrite and without --update";
+        let remedy = "to get every file that the sender has, repeat `get --keep` with --overwrite \
+                      and without --update: what that replaces goes to the bin";
         lines.push(remedy.to_owned());
     }
     lines.extend(name_some(

@@ -210,3 +210,21 @@ fn a_kept_download_says_why_it_waits_on_a_full_data_directory_in_long_tier() {
     super::share(&teacher, &["course", "--publish"]).fine();
     until("it says why", || kept(&pupil)[0]["problem"].is_string());
 }
+
+#[test]
+fn an_update_that_gets_no_block_at_all_says_so_in_long_tier() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, first) = super::publishing::publish_to(&teacher, &pupil);
+    pupil.fetch(&first, "course");
+    teacher.write("course/sheet", "the second week");
+    let second = super::share(&teacher, &["course"]).fine().json();
+    teacher.write("course/sheet", "changed since");
+    let _keeper = node(&pupil, &[]);
+    keep(
+        &pupil,
+        &[field(&second, "ticket"), "--update", "-o", "course"],
+    )
+    .fine();
+    until("it says why", || kept(&pupil)[0]["problem"].is_string());
+    assert_eq!(kept(&pupil)[0]["state"], "waiting");
+}

@@ -136,7 +136,11 @@ impl Keeper {
         loop {
             let publication = *latest.borrow_and_update();
             let problem = match publication {
-                Some(publication) => self.accept(publication).await.err(),
+                Some(publication) => tokio::select! {
+                    accepted = self.accept(publication) => accepted.err(),
+                    // The publisher no longer has the directory of a publication that it replaced.
+                    Ok(()) = latest.changed() => continue,
+                },
                 None => None,
             };
             self.report(|it| &mut it.publication_error, problem.as_ref());
@@ -244,6 +248,7 @@ impl Keeper {
         let mut failures = 0;
         let attempts = async {
             while self.record().current().is_none() {
+                (self.activity).send_modify(|it| it.progressed = Some(Instant::now()));
                 let problem = self.attempt(source, &parsed).await.err();
                 self.activity.send_modify(|it| it.progress = None);
                 self.report(|it| &mut it.fetch_error, problem.as_ref());
@@ -451,6 +456,8 @@ fn meter(activity: watch::Sender<Activity>) -> Meter {
                     it.progressed = Some(Instant::now());
                 }
             });
+        } else if progress.stage == Stage::Comparing {
+            activity.send_modify(|it| it.progressed = Some(Instant::now()));
         }
     })
 }

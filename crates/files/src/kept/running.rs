@@ -16,8 +16,8 @@ const REPLACED: &str = "another `get` has put other content into the copy: repea
 
 /// The time without a new block after which a download says that it is stalled.
 const STALL: Duration = Duration::from_secs(30);
-const STALLED: &str = "no block has arrived lately: unless a link or disk is very slow, the sender is away, \
-                       or has changed a file and has to share it again";
+const STALLED: &str = "no block has arrived lately: unless a link or disk is very slow, the sender \
+                       is away or busy, or has changed a file and has to share it again";
 
 /// The tasks, by the ids of their records.
 #[derive(Clone, Default)]
@@ -38,7 +38,7 @@ struct Task {
 pub(crate) struct Activity {
     /// The verified bytes and the total, while blocks are arriving.
     pub(crate) progress: Option<(u64, u64)>,
-    /// When `progress` last changed.
+    /// When the running attempt began, or last advanced.
     pub(crate) progressed: Option<Instant>,
     /// Whether the task has completed and recorded a version.
     pub(crate) has_arrived: bool,
@@ -118,7 +118,7 @@ impl Running {
         };
         let fetch_error = activity.fetch_error.filter(|_| state == KeptState::Waiting);
         let is_stalled = activity.progressed.is_some_and(|it| it.elapsed() > STALL);
-        let stalled = (state == KeptState::Fetching && is_stalled).then(|| STALLED.to_owned());
+        let stalled = (record.current().is_none() && is_stalled).then(|| STALLED.to_owned());
         let is_replaced = state == KeptState::Complete && record.is_replaced(store);
         let replaced = is_replaced.then(|| REPLACED.to_owned());
         Kept {

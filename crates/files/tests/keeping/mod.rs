@@ -354,3 +354,25 @@ async fn a_name_is_not_published_after_unshare_although_its_content_has_another(
         Err(why) => assert!(is_told(&why.to_string()), "{why}"),
     }
 }
+
+#[tokio::test]
+async fn a_publication_that_was_replaced_before_it_was_read_holds_up_no_later_one() {
+    let world = World::new();
+    let hub = world.open("hub", loopback()).await;
+    let anna = world.open("anna", joining(&hub).await).await;
+    let first = publish(&world, &anna, "one").await;
+    let ben = daemon(&world, "ben", joining(&hub).await).await;
+    ben.follow(&first.ticket, Some("anna")).await.unwrap();
+    keep(&world, &ben, "anna/course", "copy").await;
+    wait_until(&ben, |all| has(&all[0], &first)).await;
+    ben.close().await.unwrap();
+    publish(&world, &anna, "second").await;
+    anna.close().await.unwrap();
+
+    // The hub has the record of the second version, but no peer has its directory.
+    let ben = daemon(&world, "ben", joining(&hub).await).await;
+    keep(&world, &ben, "anna/course", "copy").await;
+    let anna = world.open("anna", joining(&hub).await).await;
+    let last = publish(&world, &anna, "the last").await;
+    wait_until(&ben, |all| has(&all[0], &last)).await;
+}
