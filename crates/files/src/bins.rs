@@ -177,6 +177,12 @@ fn nothing_to_undo(bin: &Bin) -> String {
     let mut above = bin.copy().ancestors().skip(1);
     let above = above.find(|up| Bin::of(up).can_undo());
     match (bin.directory(), above) {
+        (Some(directory), Some(copy)) => format!(
+            "no change of its own is left to undo (its bin is {}): `{}` undoes the last change of \
+             the download around it",
+            name(&directory),
+            Hint::new("undo").arg(copy)
+        ),
         (Some(_), _) if bin.size().0 == 0 => "every change is undone or has expired".to_owned(),
         (Some(directory), _) => format!(
             "no change is left to undo: copy the files that you need out of the bin {}",

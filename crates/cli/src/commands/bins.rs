@@ -41,7 +41,7 @@ pub(crate) fn undo(args: &UndoArgs, output: Output) -> Result<(), Failure> {
     )?;
     let path = one_line(&undone.path);
     let changes = match undone.changes.is_empty() {
-        true => ", which has changed no file".to_owned(),
+        true => ", but no file had to be or could be restored".to_owned(),
         false => changes::lines(&undone.changes, &undone.path, true),
     };
     output.result(

@@ -244,6 +244,35 @@ fn a_new_subfolder_of_a_renamed_share_is_no_copy_of_that_share() {
 }
 
 #[test]
+fn a_file_stays_excluded_if_a_folder_above_is_shared_between_its_renames() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("term/course/exam", "secret");
+    share(&teacher, &["term/course", "--exclude=/exam"]).fine();
+    let course = teacher.path("term/course");
+    for (old, new, path) in [("exam", "test", "term"), ("test", "final", "term/course")] {
+        rename(course.join(old), course.join(new)).unwrap();
+        assert_eq!(share(&teacher, &[path]).fine().json()["bytes"], 0);
+    }
+}
+
+#[test]
+fn the_patterns_follow_the_entries_of_a_folder_into_a_new_one() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for (file, text) in [("sheet", "1"), ("exam", "secret"), (".hidden", "")] {
+        teacher.write(&format!("course/{file}"), text);
+    }
+    share(&teacher, &["course", "--exclude=/exam"]).fine();
+    let [old, new] = ["course", "physics"].map(|it| teacher.path(it));
+    fs::create_dir(&new).unwrap();
+    for file in ["sheet", "exam"] {
+        rename(old.join(file), new.join(file)).unwrap();
+    }
+    assert_eq!(share(&teacher, &["physics"]).fine().json()["bytes"], 1);
+}
+
+#[test]
 fn a_file_can_be_lifted_again_after_it_was_excluded_again() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);

@@ -82,7 +82,7 @@ fn an_undo_says_what_it_cannot_find_after_a_folder_of_the_copy_was_renamed() {
         update(&teacher, &pupil, "course");
     }
     rename(pupil.path("course/week"), pupil.path("course/first")).unwrap();
-    for text in ["has changed no file", "not restored: week/task"] {
+    for text in ["no file had to be", "not restored: week/task"] {
         let undone = pupil.run(&["undo", "course"]).fine();
         assert!(undone.out.contains(text), "{undone:?}");
     }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
+use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -43,7 +44,7 @@ pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item =
 /// that folder, it returns the copy.
 pub(super) fn copy_finder(saved: &Contents) -> impl Fn(&Path) -> Option<PathBuf> + use<> {
     let mut missing = sampled_folders(saved);
-    missing.retain(|it| !it.path.exists());
+    missing.retain(|it| is_gone(&it.path));
     let mut by_name = BTreeMap::<OsString, Vec<_>>::new();
     for (number, folder) in missing.iter().enumerate() {
         for subpath in folder.excluded(saved) {
@@ -108,7 +109,14 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
         let mut above = folder.ancestors().skip(1).filter_map(lasting_identity);
         above.any(|id| (saved.identities.iter()).any(|it| it.1 == id && it.0.path() == old))
     };
-    is_new.then(|| originals(folder, saved).find(|it| !it.exists() && !is_above(it)))?
+    is_new.then(|| originals(folder, saved).find(|it| is_gone(it) && !is_above(it)))?
+}
+
+/// Returns whether `folder` is missing, or has only the hidden entries that `mv folder/*` leaves.
+fn is_gone(folder: &Path) -> bool {
+    let is_hidden = |it: DirEntry| it.file_name().as_encoded_bytes().starts_with(b".");
+    let entries = folder.read_dir();
+    entries.map_or_else(|_| !folder.exists(), |all| all.flatten().all(is_hidden))
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

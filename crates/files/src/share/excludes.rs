@@ -203,7 +203,10 @@ impl Excludes {
             let effect = match canonical.ancestors().any(|up| excludes(up, up.is_dir())) {
                 true => format!("exclude {path}, {NAMED}"),
                 false if !canonical.is_dir() => continue,
-                false => format!("apply to {path} too: --exclude '{INCLUDE_ALL}' shares all of it"),
+                false => format!(
+                    "apply to {path} too: --exclude '{INCLUDE_ALL}' shares all of it. To lift only \
+                     one, share that folder with --exclude '!PATTERN' first"
+                ),
             };
             let (shown, listed) = (name(folder), one_line(patterns.join(", ")));
             reporter.warn(format_args!(

@@ -207,7 +207,7 @@ pub(crate) async fn import_share(
     let mut share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
     let mut listing = decisions.into_listing(&top, &held);
     if let Err(why) = saved {
-        match has_patterns {
+        match has_patterns && top.is_dir() {
             true => listing.unsaved = Some(why.to_string()),
             false => service.reporter.warn(why),
         }

@@ -54,8 +54,8 @@ pub(super) fn following_moves(
     })
 }
 
-/// The paths at which entries were, by their identities.
-type Departed = BTreeMap<Vec<u8>, PathBuf>;
+/// The paths at which entries were, by their identities. Related shares may know different paths.
+type Departed = BTreeMap<Vec<u8>, Vec<PathBuf>>;
 type Matcher = Box<dyn Fn(&Path, bool) -> bool + Send + Sync>;
 
 /// A search of one folder for the excluded entries that have left their paths.
@@ -90,7 +90,7 @@ impl Search {
         let matches = excluder(folder, patterns)?;
         let entries = departed(folder, &saved.excluded);
         // Namesakes are known only within the share whose patterns have excluded an entry.
-        let own = entries.values().filter(|at| matches(at, true));
+        let own = entries.values().flatten().filter(|at| matches(at, true));
         let names = own.map(|at| (Name::of(at), at.symlink_metadata().is_err()));
         let namesakes = saved.namesakes.iter().map(RawPath::path);
         let namesakes = namesakes
@@ -122,9 +122,12 @@ impl Search {
         let identity = (is_directory || self.seeks_files())
             .then(|| lasting_identity(entry))
             .flatten();
-        let old_path = |all: &Departed| all.get(identity.as_ref()?).cloned();
-        let former = old_path(&self.entries).or_else(|| old_path(&self.absent));
-        let former_parent = old_path(&self.parents);
+        let old_paths = |all: &Departed| {
+            let known = identity.as_ref().and_then(|it| all.get(it));
+            known.cloned().unwrap_or_default()
+        };
+        let former = [&self.entries, &self.absent].map(old_paths).concat();
+        let former_parents = old_paths(&self.parents);
         self.explained.extend(former.clone());
         if (self.matches)(entry, is_directory) {
             (self.excluded_folders).extend(is_directory.then(|| entry.to_owned()));
@@ -134,14 +137,15 @@ impl Search {
         let is_followed = |old: &PathBuf| {
             is_directory || (self.matches_exactly)(old, false) || Name::of(old).is_kept_in(&name)
         };
-        let is_excluded = former.as_ref().is_some_and(is_followed)
+        let is_excluded = former.iter().any(is_followed)
             || self.has_excluded_name(entry, &name, is_directory)
             || self.has_moved_along(entry, is_directory);
-        (self.renames).extend(former_parent.map(|old| (old, entry.to_owned())));
+        let with_new = |old| (old, entry.to_owned());
+        (self.renames).extend(former_parents.into_iter().map(with_new));
         if is_excluded {
             self.found.push((entry.to_owned(), is_directory));
         } else {
-            (self.released).extend(former.map(|old| (old, entry.to_owned())));
+            (self.released).extend(former.into_iter().next().map(with_new));
             (self.shared_extensions).extend(entry.extension().map(OsString::from));
         }
         is_excluded
@@ -209,7 +213,9 @@ impl Search {
         let may_be_shared = |at: &Path| {
             (self.matches_exactly)(at, true) || (self.matches)(at, true) && is_document(at)
         };
-        let lost = self.entries.iter().filter(|(identity, at)| {
+        let all =
+            (self.entries.iter()).flat_map(|(it, paths)| paths.iter().map(move |at| (it, at)));
+        let lost = all.filter(|(identity, at)| {
             at.symlink_metadata().is_err() && may_be_shared(at) && !is_found(identity, at)
         });
         lost.map(|(_, at)| at.clone()).collect()
@@ -225,7 +231,11 @@ fn relocated(pattern: &str, from: &str, to: &str) -> Option<String> {
 
 /// Returns those of the `known` entries below `folder` that are no longer at their paths.
 fn departed(folder: &Path, known: &[(RawPath, Vec<u8>)]) -> Departed {
-    let all = known.iter().map(|(at, it)| (it.clone(), at.path()));
-    all.filter(|(it, at)| at.starts_with(folder) && lasting_identity(at).as_ref() != Some(it))
-        .collect()
+    let mut all = Departed::new();
+    for (at, identity) in known.iter().map(|(at, it)| (at.path(), it)) {
+        if at.starts_with(folder) && lasting_identity(&at).as_ref() != Some(identity) {
+            all.entry(identity.clone()).or_default().push(at);
+        }
+    }
+    all
 }

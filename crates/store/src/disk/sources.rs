@@ -68,9 +68,11 @@ impl Sources {
     }
 
     /// Returns whether `share` is published from `root`, and not merely has the same content. Only
-    /// the last names of the paths are compared, because a home directory may have moved.
+    /// names are compared, because the folder may have moved with the data directory.
     pub(super) fn is_of(&self, share: &Entry, root: &Root) -> bool {
-        let has_its_name = |it: &Source| it.path.file_name() == root.path.file_name();
+        let has_its_name = |it: &Source| {
+            it.name == root.name.as_bytes() || it.path.file_name() == root.path.file_name()
+        };
         root.cid == share.cid && self.current(&share.name).is_none_or(has_its_name)
     }
 

@@ -14,10 +14,10 @@ use std::path::{Path, PathBuf};
 use crate::disk::index::Op;
 use crate::download::{part_path, remove_tree};
 use crate::error::IoContext;
-use crate::own::STAGING;
+use crate::own::{STAGING, is_staged};
 use crate::paths::{hidden_beside, is_mount_point};
 use crate::platform::{Lock, rename_new};
-use crate::{Cid, DiskStore, Download, DownloadError, StorageError};
+use crate::{Cid, DiskStore, Download, DownloadError, StorageError, private};
 
 /// The staging directory of one destination. Its lock excludes other updates of that destination.
 pub(super) struct Staging {
@@ -52,7 +52,7 @@ impl Staging {
             lock => lock.ok(),
         };
         // The destination may be private, and its files must not be readable while staged.
-        crate::private::narrow(&directory).doing("create", &directory)?;
+        private::narrow(&directory).doing("create", &directory)?;
         Ok(Self { directory, lock })
     }
 
@@ -84,7 +84,10 @@ impl Staging {
     pub(super) fn clear(&self, store: &DiskStore, root: &Cid) -> Result<(), StorageError> {
         let new = self.output();
         store.forget_downloads(store.other_downloads(root, &new)?)?;
-        let roots = store.roots()?.into_iter().filter(|root| root.path == new);
+        // The directory has another path if the copy was renamed after an interruption.
+        let has_moved = |it: &Path| is_staged(it) && !private::parent(it).exists();
+        let roots = store.roots()?.into_iter();
+        let roots = roots.filter(|it| it.path == new || it.cid == *root && has_moved(&it.path));
         let files = store
             .inner
             .index
