@@ -185,7 +185,7 @@ fn nothing_to_undo(bin: &Bin) -> String {
         ),
         (Some(_), _) if bin.size().0 == 0 => "every change is undone or has expired".to_owned(),
         (Some(directory), _) => format!(
-            "no change is left to undo: copy the files that you need out of the bin {}",
+            "no change is left to undo. Other versions of its files are in the bin {}",
             name(&directory)
         ),
         (None, Some(copy)) => format!(

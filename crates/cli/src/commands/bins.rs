@@ -41,8 +41,8 @@ pub(crate) fn undo(args: &UndoArgs, output: Output) -> Result<(), Failure> {
     )?;
     let path = one_line(&undone.path);
     let changes = match undone.changes.is_empty() {
-        true => ", but no file had to be or could be restored".to_owned(),
-        false => changes::lines(&undone.changes, &undone.path, true),
+        true => "; none of its files was there to take back".to_owned(),
+        false => changes::lines(&undone.changes, &undone.path, changes::Cause::Undo),
     };
     output.result(
         &undone,

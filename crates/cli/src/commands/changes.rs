@@ -19,18 +19,26 @@ const KINDS: [(ChangeKind, &str); 7] = [
     (ChangeKind::Conflict, "conflict"),
 ];
 
+/// What has made the changes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    Download,
+    Update,
+    Undo,
+}
+
 /// Returns the lines, each after a line break. An overwrite may have replaced the user's work, so
 /// all of its changes are listed.
-pub(super) fn lines(changes: &[Change], target: &str, is_update: bool) -> String {
+pub(super) fn lines(changes: &[Change], target: &str, cause: Cause) -> String {
     let mut text = String::new();
     for (kind, label) in KINDS {
         let all = Vec::from_iter(changes.iter().filter(|it| it.kind == kind));
-        let shown = match is_update && kind != ChangeKind::Conflict {
+        let shown = match cause != Cause::Download && kind != ChangeKind::Conflict {
             true => all.len().min(MAX_LINES),
             false => all.len(),
         };
         for change in &all[..shown] {
-            text += &format!("\n  {label}: {}", one_line(line(change, target)));
+            text += &format!("\n  {label}: {}", one_line(line(change, target, cause)));
         }
         if let more @ 1.. = all.len() - shown {
             text += &format!("\n  {label}: {more} more (--json names all)");
@@ -39,7 +47,7 @@ pub(super) fn lines(changes: &[Change], target: &str, is_update: bool) -> String
     text
 }
 
-fn line(change: &Change, target: &str) -> String {
+fn line(change: &Change, target: &str, cause: Cause) -> String {
     let short = |path: &str| match Path::new(path).strip_prefix(target) {
         Ok(below) if below.parent().is_some() => below.display().to_string(),
         _ => path.to_owned(),
@@ -53,6 +61,9 @@ fn line(change: &Change, target: &str) -> String {
             format!("{path}, which you changed; the earlier one is {old}")
         }
         (ChangeKind::Kept, _) => format!("{path}, which you changed"),
+        (ChangeKind::Deleted, _) if cause == Cause::Undo => {
+            format!("{path}, because you moved or deleted the earlier file")
+        }
         (ChangeKind::Deleted, _) => format!("{path}, which you deleted"),
         _ => path,
     }

@@ -54,7 +54,11 @@ pub(crate) async fn run(args: &GetArgs, output: Output) -> Result<(), Failure> {
         Some(file) if it.is_text => print_text(&it.fetched, file, output),
         Some(file) => piped::copy_to_output(file),
         None => {
-            let changes = changes::lines(&it.fetched.changes, &it.fetched.path, args.update);
+            let cause = match args.update {
+                true => changes::Cause::Update,
+                false => changes::Cause::Download,
+            };
+            let changes = changes::lines(&it.fetched.changes, &it.fetched.path, cause);
             output.result(&it.fetched, text(&it.fetched) + &changes)
         }
     };

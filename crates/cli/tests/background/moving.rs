@@ -82,10 +82,23 @@ fn an_undo_says_what_it_cannot_find_after_a_folder_of_the_copy_was_renamed() {
         update(&teacher, &pupil, "course");
     }
     rename(pupil.path("course/week"), pupil.path("course/first")).unwrap();
-    for text in ["no file had to be", "not restored: week/task"] {
+    for text in ["none of its files", "not restored: week/task"] {
         let undone = pupil.run(&["undo", "course"]).fine();
         assert!(undone.out.contains(text), "{undone:?}");
     }
+}
+
+#[test]
+fn an_undo_names_the_files_that_were_taken_out_of_the_bin() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    teacher.write("course/sheet", "the second week");
+    fs::remove_file(teacher.path("course/slides")).unwrap();
+    update(&teacher, &pupil, "course");
+    rename(pupil.path(".course.peerglass-bin/1/old"), pupil.path("old")).unwrap();
+    let undone = pupil.run(&["undo", "course"]).fine();
+    assert_eq!(undone.out.matches("not restored").count(), 2, "{undone:?}");
 }
 
 #[test]

@@ -34,7 +34,7 @@ pub enum Reverted {
     Moved(PathBuf),
     /// It was edited since, and stays. The earlier version, if any, stays at this absolute path.
     Kept(Option<PathBuf>),
-    /// The operation has moved it, and the user has since moved or deleted it.
+    /// The user has moved or deleted the earlier file, in the copy or in the bin.
     Missing,
 }
 
@@ -199,6 +199,9 @@ impl Undo<'_> {
         let copy = self.copy;
         match step {
             Step::Put { path, slot, new } => match slot.as_ref().map(|it| self.journal.find(it)) {
+                Some(None) if self.has_result(path, *new)? => {
+                    self.changes.insert(path.clone(), Reverted::Missing);
+                }
                 // The step was never taken, or is already undone.
                 Some(None) => {}
                 old => self.restore(path, old.flatten(), *new)?,
@@ -267,6 +270,14 @@ impl Undo<'_> {
         }
         let mut delivered = self.records.iter().flat_map(|it| it.versions(subpath));
         Ok(!delivered.any(|entry| matches_entry(&path, entry).unwrap_or(false)))
+    }
+
+    /// Returns whether the file with the stamp `new`, or else nothing, is at `subpath`.
+    fn has_result(&self, subpath: &Path, new: Option<Stamp>) -> io::Result<bool> {
+        match self.has(subpath)? {
+            true => self.has_stamp(subpath, new),
+            false => Ok(new.is_none()),
+        }
     }
 
     fn has_stamp(&self, subpath: &Path, stamp: Option<Stamp>) -> io::Result<bool> {
