@@ -269,6 +269,7 @@ fn the_patterns_follow_the_entries_of_a_folder_into_a_new_one() {
     for file in ["sheet", "exam"] {
         rename(old.join(file), new.join(file)).unwrap();
     }
+    teacher.write("course/next year", "new");
     assert_eq!(share(&teacher, &["physics"]).fine().json()["bytes"], 1);
 }
 

@@ -449,15 +449,14 @@ fn summary(problem: &Error) -> String {
 
 fn meter(activity: watch::Sender<Activity>) -> Meter {
     Box::new(move |progress: Progress| {
-        if progress.stage == Stage::Fetching && progress.sources > 0 {
-            activity.send_modify(|it| {
-                let new = (progress.done, progress.total);
-                if it.progress.replace(new) != Some(new) {
-                    it.progressed = Some(Instant::now());
-                }
-            });
-        } else if progress.stage == Stage::Comparing {
-            activity.send_modify(|it| it.progressed = Some(Instant::now()));
-        }
+        activity.send_modify(|it| {
+            let new = (progress.done, progress.total);
+            if it.measured.replace(new) != Some(new) {
+                it.progressed = Some(Instant::now());
+            }
+            if progress.stage == Stage::Fetching && progress.sources > 0 {
+                it.progress = Some(new);
+            }
+        });
     })
 }

@@ -17,7 +17,7 @@ const REPLACED: &str = "another `get` has put other content into the copy: repea
 /// The time without a new block after which a download says that it is stalled.
 const STALL: Duration = Duration::from_secs(30);
 const STALLED: &str = "no block has arrived lately: unless a link or disk is very slow, the sender \
-                       is away or busy, or has changed a file and has to share it again";
+                       is away or busy, or has changed a file and has to share or publish it again";
 
 /// The tasks, by the ids of their records.
 #[derive(Clone, Default)]
@@ -38,7 +38,9 @@ struct Task {
 pub(crate) struct Activity {
     /// The verified bytes and the total, while blocks are arriving.
     pub(crate) progress: Option<(u64, u64)>,
-    /// When the running attempt began, or last advanced.
+    /// The same in any stage, also one that only reads the disk.
+    pub(crate) measured: Option<(u64, u64)>,
+    /// When the running attempt began, or `measured` last changed.
     pub(crate) progressed: Option<Instant>,
     /// Whether the task has completed and recorded a version.
     pub(crate) has_arrived: bool,

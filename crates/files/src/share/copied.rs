@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
@@ -30,21 +29,20 @@ pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: boo
 
 /// Returns the other folders with patterns of which `folder` is a copy, newest first: it has one of
 /// their entries with the same time and size, and one that they have excluded.
-pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item = PathBuf> {
+pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item = Sampled> {
     let all = sampled_folders(saved).into_iter().rev();
-    let copied = all.filter(move |it| {
+    all.filter(move |it| {
         it.path != folder
             && it.has_sample_in(folder)
             && it.excluded(saved).any(|at| folder.join(at).exists())
-    });
-    copied.map(|it| it.path)
+    })
 }
 
-/// Returns a function for a walk. Given an entry that a missing folder has excluded, in a copy of
-/// that folder, it returns the copy.
+/// Returns a function for a walk. Given an entry that a folder had excluded before it was
+/// [gone](Sampled::is_gone), in a copy of that folder, it returns the copy.
 pub(super) fn copy_finder(saved: &Contents) -> impl Fn(&Path) -> Option<PathBuf> + use<> {
     let mut missing = sampled_folders(saved);
-    missing.retain(|it| is_gone(&it.path));
+    missing.retain(Sampled::is_gone);
     let mut by_name = BTreeMap::<OsString, Vec<_>>::new();
     for (number, folder) in missing.iter().enumerate() {
         for subpath in folder.excluded(saved) {
@@ -63,7 +61,7 @@ pub(super) fn copy_finder(saved: &Contents) -> impl Fn(&Path) -> Option<PathBuf>
 }
 
 /// A folder with patterns, and the names, times and sizes of some of its entries.
-struct Sampled {
+pub(super) struct Sampled {
     path: PathBuf,
     samples: Vec<(OsString, (u64, u64))>,
 }
@@ -73,6 +71,14 @@ impl Sampled {
         self.samples.iter().any(|(name, sample)| {
             time_and_size(&copy.join(name)).is_some_and(|found| is_same(*sample, found))
         })
+    }
+
+    /// Returns whether the folder is missing, or has lost the entries that `mv folder/*` takes.
+    fn is_gone(&self) -> bool {
+        let names = self.samples.iter().map(|(name, _)| name);
+        let visible = Vec::from_iter(names.filter(|it| !it.as_encoded_bytes().starts_with(b".")));
+        !self.path.exists()
+            || !visible.is_empty() && visible.iter().all(|it| !self.path.join(it).exists())
     }
 
     /// Returns the subpaths of the entries that were excluded.
@@ -109,14 +115,12 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
         let mut above = folder.ancestors().skip(1).filter_map(lasting_identity);
         above.any(|id| (saved.identities.iter()).any(|it| it.1 == id && it.0.path() == old))
     };
-    is_new.then(|| originals(folder, saved).find(|it| is_gone(it) && !is_above(it)))?
-}
-
-/// Returns whether `folder` is missing, or has only the hidden entries that `mv folder/*` leaves.
-fn is_gone(folder: &Path) -> bool {
-    let is_hidden = |it: DirEntry| it.file_name().as_encoded_bytes().starts_with(b".");
-    let entries = folder.read_dir();
-    entries.map_or_else(|_| !folder.exists(), |all| all.flatten().all(is_hidden))
+    let mut originals = is_new.then(|| originals(folder, saved))?;
+    Some(
+        originals
+            .find(|it| it.is_gone() && !is_above(&it.path))?
+            .path,
+    )
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

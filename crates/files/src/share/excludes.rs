@@ -203,10 +203,11 @@ impl Excludes {
             let effect = match canonical.ancestors().any(|up| excludes(up, up.is_dir())) {
                 true => format!("exclude {path}, {NAMED}"),
                 false if !canonical.is_dir() => continue,
-                false => format!(
-                    "apply to {path} too: --exclude '{INCLUDE_ALL}' shares all of it. To lift only \
-                     one, share that folder with --exclude '!PATTERN' first"
+                false if folder.starts_with(&canonical) => format!(
+                    "apply to {path} too: share that folder to change them, or add --exclude \
+                     '{INCLUDE_ALL}' to share all of {path}"
                 ),
+                false => format!("apply to {path} too: --exclude '{INCLUDE_ALL}' shares all of it"),
             };
             let (shown, listed) = (name(folder), one_line(patterns.join(", ")));
             reporter.warn(format_args!(

@@ -69,16 +69,19 @@ fn remove_one(
     };
     let what = name(what);
     let unshare = Hint::new("unshare").arg(&share);
-    let why = format!(
-        "the share {} has it: `{unshare}` ends that",
-        one_line(&share)
-    );
+    let share = one_line(&share);
     if gone.is_empty() {
-        let doing = format!("unshare {what} alone");
-        return Err(Error::new(Code::NotFound, doing, why));
+        let why = format!("the share {share} has it: `{unshare}` ends that");
+        return Err(Error::new(
+            Code::NotFound,
+            format!("unshare {what} alone"),
+            why,
+        ));
     }
-    dir.reporter
-        .warn(format_args!("{what} is still available, because {why}"));
+    dir.reporter.warn(format_args!(
+        "{what} is still available through the share {share}, unless that excludes it: \
+         `{unshare}` ends that share"
+    ));
     Ok(())
 }
 
