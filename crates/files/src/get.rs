@@ -430,7 +430,8 @@ impl Fetcher<'_> {
             let progress = |progress: peerglass_node::Progress| {
                 // The received bytes include inner blocks, which the total does not.
                 let total = progress.download.total;
-                let done = progress.download.bytes.min(total);
+                let most = total.saturating_sub(u64::from(progress.download.missing > 0));
+                let done = progress.download.bytes.min(most);
                 reporting.inspect(|reporting| reporting.set_progress(done));
                 if let Some(peer) = progress.from {
                     *senders.entry(peer).or_default() += 1;

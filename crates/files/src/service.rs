@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use peerglass_node::internal::NodeExt;
@@ -50,6 +51,8 @@ pub(crate) struct Service {
     pub(crate) feeds: Feeds,
     /// The files that peers requested but that could not be read.
     pub(crate) unreadable: watch::Sender<BTreeSet<PathBuf>>,
+    /// Whether the published directory may keep an ended version that lists what is excluded now.
+    pub(crate) lists_excluded: Arc<AtomicBool>,
     pub(crate) transfers: watch::Sender<Table>,
     /// Receives the messages that belong to no operation.
     pub(crate) reporter: Reporter,
@@ -89,6 +92,7 @@ impl Service {
             downloads: Running::default(),
             feeds: Feeds::default(),
             unreadable: watch::Sender::default(),
+            lists_excluded: Arc::default(),
             reporter: options.reporter.messages_only(),
             stop: watch::Sender::new(false),
             runtime: Handle::current(),

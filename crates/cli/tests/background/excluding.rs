@@ -258,19 +258,30 @@ fn a_file_stays_excluded_if_a_folder_above_is_shared_between_its_renames() {
 
 #[test]
 fn the_patterns_follow_the_entries_of_a_folder_into_a_new_one() {
-    let teacher = Home::new();
-    let _daemon = node(&teacher, &[]);
-    for (file, text) in [("sheet", "1"), ("exam", "secret"), (".hidden", "")] {
-        teacher.write(&format!("course/{file}"), text);
+    for files in [["sheet", "exam"], [".bashrc", ".netrc"]] {
+        let teacher = Home::new();
+        let _daemon = node(&teacher, &[]);
+        let [old, new] = ["course", "physics"].map(|it| teacher.path(it));
+        for (file, text) in files.into_iter().zip(["1", "secret"]) {
+            teacher.write(&format!("course/{file}"), text);
+        }
+        if files[0] == "sheet" {
+            teacher.write("course/.hidden", "stays");
+        }
+        share(&teacher, &["course", "--exclude", files[1]]).fine();
+        fs::create_dir(&new).unwrap();
+        for file in files {
+            rename(old.join(file), new.join(file)).unwrap();
+        }
+        fs::write(old.join(files[0]), "next year's").unwrap();
+        assert_eq!(share(&teacher, &["physics"]).fine().json()["bytes"], 1);
+        fs::create_dir(new.join("term")).unwrap();
+        for file in files {
+            rename(new.join(file), new.join("term").join(file)).unwrap();
+        }
+        let lifting = ["physics", "--exclude", &format!("!{}", files[1])];
+        assert_eq!(share(&teacher, &lifting).fine().json()["bytes"], 7);
     }
-    share(&teacher, &["course", "--exclude=/exam"]).fine();
-    let [old, new] = ["course", "physics"].map(|it| teacher.path(it));
-    fs::create_dir(&new).unwrap();
-    for file in ["sheet", "exam"] {
-        rename(old.join(file), new.join(file)).unwrap();
-    }
-    teacher.write("course/next year", "new");
-    assert_eq!(share(&teacher, &["physics"]).fine().json()["bytes"], 1);
 }
 
 #[test]

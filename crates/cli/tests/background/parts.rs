@@ -16,6 +16,7 @@ fn the_ticket_of_an_ended_version_does_not_lead_to_what_is_excluded_now() {
         share(&teacher, &["course", "--publish", flag]).fine();
         let ticket = field(&first, "ticket");
         run(&pupil, &["get", ticket, secret, "-o", "x", "--timeout=1"]).fails(3, &[]);
+        run(&pupil, &["get", "--list", ticket, "--timeout=1"]).fails(3, &[]);
     }
 }
 

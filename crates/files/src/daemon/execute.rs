@@ -16,7 +16,7 @@ use crate::report::Reporter;
 use crate::requests::{Request, ShareRequest};
 use crate::service::Service;
 use crate::share::outcome::Share;
-use crate::share::{import_share, protect, publish};
+use crate::share::{import_share, protect};
 use crate::status::Status;
 use crate::stores::entry::entries;
 use crate::stores::remove::{Collection, unshare};
@@ -104,9 +104,7 @@ impl Service {
                 let cid = parse_cid(&cid).while_doing(|| "unlist it".to_owned())?;
                 self.unlist(cid).await.map(nothing)
             }
-            Request::Publish(shares, findable) => {
-                publish(node, shares, findable).await.map(nothing)
-            }
+            Request::Publish(shares, findable) => self.publish(shares, findable).await.map(nothing),
             Request::Protect(cid, code) => values([protect(node, &cid, &code, reporter).await?]),
             Request::Verify(what) => {
                 let reporter = reporter.clone();

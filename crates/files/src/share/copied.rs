@@ -60,25 +60,27 @@ pub(super) fn copy_finder(saved: &Contents) -> impl Fn(&Path) -> Option<PathBuf>
     }
 }
 
-/// A folder with patterns, and the names, times and sizes of some of its entries.
+/// The name of an entry, with its time and size.
+type Sample = (OsString, (u64, u64));
+
+/// A folder with patterns, and some of its entries.
 pub(super) struct Sampled {
     path: PathBuf,
-    samples: Vec<(OsString, (u64, u64))>,
+    samples: Vec<Sample>,
 }
 
 impl Sampled {
     fn has_sample_in(&self, copy: &Path) -> bool {
-        self.samples.iter().any(|(name, sample)| {
-            time_and_size(&copy.join(name)).is_some_and(|found| is_same(*sample, found))
-        })
+        self.samples.iter().any(|it| has_sample(copy, it))
     }
 
-    /// Returns whether the folder is missing, or has lost the entries that `mv folder/*` takes.
+    /// Returns whether the folder has lost its samples. Hidden ones count only if there are no
+    /// others, because `mv folder/*` leaves them.
     fn is_gone(&self) -> bool {
-        let names = self.samples.iter().map(|(name, _)| name);
-        let visible = Vec::from_iter(names.filter(|it| !it.as_encoded_bytes().starts_with(b".")));
-        !self.path.exists()
-            || !visible.is_empty() && visible.iter().all(|it| !self.path.join(it).exists())
+        let is_hidden = |it: &&Sample| it.0.as_encoded_bytes().starts_with(b".");
+        let (hidden, visible): (Vec<_>, Vec<_>) = self.samples.iter().partition(is_hidden);
+        let samples = if visible.is_empty() { hidden } else { visible };
+        !samples.iter().any(|it| has_sample(&self.path, it))
     }
 
     /// Returns the subpaths of the entries that were excluded.
@@ -86,6 +88,10 @@ impl Sampled {
         let all = saved.excluded.iter().map(|(at, _)| at.path());
         all.filter_map(|at| Some(at.strip_prefix(&self.path).ok()?.to_owned()))
     }
+}
+
+fn has_sample(folder: &Path, (name, sample): &Sample) -> bool {
+    time_and_size(&folder.join(name)).is_some_and(|found| is_same(*sample, found))
 }
 
 /// Returns the folders whose times are saved, oldest first.

@@ -15,7 +15,8 @@ mod remembered;
 mod walk;
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use peerglass_node::internal::NodeExt;
@@ -23,7 +24,7 @@ use peerglass_node::{Network, Node, Ticket};
 use peerglass_store::disk::Root;
 use peerglass_store::internal::DiskStoreExt;
 use peerglass_store::update::is_bin;
-use peerglass_store::{Cid, HashKind, ImportOptions, Why, parse_cid, unixfs};
+use peerglass_store::{Cid, HashKind, ImportOptions, StorageError, Why, export, parse_cid, unixfs};
 
 use self::excludes::{Excludes, excludes_any};
 use self::listing::{Decisions, Omitted};
@@ -174,6 +175,8 @@ pub(crate) async fn import_share(
         }
         is_excluded
     };
+    let store = node.store().clone();
+    let before = blocking(move || store.roots().while_doing(sharing)).await?;
     let shared = node
         .share_as(path, options, request.once.is_some(), excludes, progress)
         .await
@@ -203,7 +206,7 @@ pub(crate) async fn import_share(
         left_out(|why| why == Why::Hidden),
     ]
     .concat();
-    let held = withdraw(node, shared.ticket.cid, &top, private).await?;
+    let held = withdraw(service, shared.ticket.cid, &top, private, before).await?;
     let mut share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
     let mut listing = decisions.into_listing(&top, &held);
     if let Err(why) = saved {
@@ -217,18 +220,37 @@ pub(crate) async fn import_share(
 }
 
 /// Stops serving the `subpaths` of `top`, which the share `cid` lacks. Returns those that other
-/// roots still have.
+/// roots still have. `before` are the roots from before the share.
 async fn withdraw(
-    node: &Node,
+    service: &Service,
     cid: Cid,
     top: &Path,
     subpaths: Vec<PathBuf>,
+    before: Vec<Root>,
 ) -> Result<Vec<(PathBuf, Root)>, Error> {
     if subpaths.is_empty() {
         return Ok(Vec::new());
     }
-    let (store, top) = (node.store().clone(), top.to_owned());
-    blocking(move || store.withdraw(&cid, &top, &subpaths).while_doing(sharing)).await
+    let (store, top) = (service.node.store().clone(), top.to_owned());
+    let lists_excluded = Arc::clone(&service.lists_excluded);
+    let withdraw = move || {
+        let held = store.withdraw(&cid, &top, &subpaths)?;
+        let remaining = store.roots()?;
+        let has_ended = |root: &&Root| remaining.iter().all(|it| it.cid != root.cid);
+        let has_any = |root: &Root| {
+            let mut names = subpaths.iter().map(|it| it.to_string_lossy());
+            names.any(|it| {
+                export::resolve(&store, &root.cid, &it.replace(MAIN_SEPARATOR, "/")).is_ok()
+            })
+        };
+        // The directories of a version that has ended would still list their names.
+        if before.iter().filter(has_ended).any(has_any) {
+            store.collect()?;
+            lists_excluded.store(true, Ordering::Relaxed);
+        }
+        Ok::<_, StorageError>(held)
+    };
+    blocking(move || withdraw().while_doing(sharing)).await
 }
 
 impl Service {
@@ -291,6 +313,20 @@ impl Service {
         Ok(removed)
     }
 
+    /// Publishes shares (name, CID, size) in place of their earlier versions.
+    pub(crate) async fn publish(
+        &self,
+        shares: Vec<(String, String, u64)>,
+        findable: bool,
+    ) -> Result<(), Error> {
+        publish(&self.node, shares, findable).await?;
+        if self.lists_excluded.swap(false, Ordering::Relaxed) {
+            let store = self.node.store().clone();
+            blocking(move || store.collect().while_doing(sharing)).await?;
+        }
+        Ok(())
+    }
+
     /// Lists `offers` on the LAN, in place of those with the same names.
     pub(crate) async fn list(&self, offers: Vec<Offer>) -> Result<(), Error> {
         self.listed.add(&self.node, offers.clone()).await?;
@@ -342,7 +378,7 @@ pub(crate) async fn protect(
 }
 
 /// Publishes shares (name, CID, size) to followers, and optionally makes them findable.
-pub(crate) async fn publish(
+async fn publish(
     node: &Node,
     shares: Vec<(String, String, u64)>,
     findable: bool,

@@ -16,7 +16,7 @@ use peerglass_store::unixfs::safe_name;
 use super::excludes::Excludes;
 use super::others::{reconcile, warn_of_damage, warn_of_taken_names};
 use super::outcome::{Protected, Share};
-use super::{import_share, protect, publish};
+use super::{import_share, protect};
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::issuer::report_early;
@@ -280,7 +280,7 @@ impl Plan {
         }
         if let Some(first) = shares.first().filter(|_| self.publishes()) {
             let all = self.publications(&shares, reporter);
-            publish(node, all, self.options.findable).await?;
+            service.publish(all, self.options.findable).await?;
             on_step(Step::Published(first))?;
         }
         Ok(())

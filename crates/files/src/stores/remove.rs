@@ -71,7 +71,7 @@ fn remove_one(
     let unshare = Hint::new("unshare").arg(&share);
     let share = one_line(&share);
     if gone.is_empty() {
-        let why = format!("the share {share} has it: `{unshare}` ends that");
+        let why = format!("the share {share} has it, unless it is excluded: `{unshare}` ends that");
         return Err(Error::new(
             Code::NotFound,
             format!("unshare {what} alone"),
