@@ -274,6 +274,7 @@ fn the_patterns_follow_the_entries_of_a_folder_into_a_new_one() {
             rename(old.join(file), new.join(file)).unwrap();
         }
         fs::write(old.join(files[0]), "next year's").unwrap();
+        share(&teacher, &["course"]).fine();
         assert_eq!(share(&teacher, &["physics"]).fine().json()["bytes"], 1);
         fs::create_dir(new.join("term")).unwrap();
         for file in files {
@@ -281,6 +282,25 @@ fn the_patterns_follow_the_entries_of_a_folder_into_a_new_one() {
         }
         let lifting = ["physics", "--exclude", &format!("!{}", files[1])];
         assert_eq!(share(&teacher, &lifting).fine().json()["bytes"], 7);
+    }
+}
+
+#[test]
+fn every_copy_of_a_folder_that_is_gone_gets_its_patterns() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/sheet", "1");
+    teacher.write("course/exam", "secret");
+    share(&teacher, &["course", "--exclude=/exam"]).fine();
+    fs::create_dir(teacher.path("both")).unwrap();
+    for copy in ["both/a", "both/b", "c"] {
+        let paths = ["course", copy].map(|it| teacher.path(it));
+        let mut cp = std::process::Command::new("cp");
+        assert!(cp.arg("-pR").args(paths).status().unwrap().success());
+    }
+    fs::remove_dir_all(teacher.path("course")).unwrap();
+    for (path, bytes) in [("both", 2), ("both", 2), ("c", 1)] {
+        assert_eq!(share(&teacher, &[path]).fine().json()["bytes"], bytes);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Recognises a folder that was moved to another disk, or restored from a backup. Its entries have
 //! new identities there, but keep their modification times.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
@@ -85,7 +85,11 @@ impl Sampled {
 
     /// Returns the subpaths of the entries that were excluded.
     fn excluded(&self, saved: &Contents) -> impl Iterator<Item = PathBuf> {
-        let all = saved.excluded.iter().map(|(at, _)| at.path());
+        let all = saved
+            .excluded
+            .iter()
+            .chain(&saved.absent)
+            .map(|(at, _)| at.path());
         all.filter_map(|at| Some(at.strip_prefix(&self.path).ok()?.to_owned()))
     }
 }
@@ -116,17 +120,21 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
         Some(identity) => saved.identities.iter().all(|it| it.1 != identity),
         None => saved.excludes.iter().all(|it| it.0.path() != folder),
     };
-    // A folder that was renamed is not gone, even if its entries have moved into a subfolder.
-    let is_above = |old: &Path| {
-        let mut above = folder.ancestors().skip(1).filter_map(lasting_identity);
-        above.any(|id| (saved.identities.iter()).any(|it| it.1 == id && it.0.path() == old))
-    };
-    let mut originals = is_new.then(|| originals(folder, saved))?;
-    Some(
-        originals
-            .find(|it| it.is_gone() && !is_above(&it.path))?
-            .path,
-    )
+    let is_former = |it: &Sampled| it.is_gone() && !is_followed_above(folder, it, saved);
+    is_new.then(|| Some(originals(folder, saved).find(is_former)?.path))?
+}
+
+/// Returns whether a share above `folder` has itself excluded an entry that makes `folder` look like
+/// a copy of `original`. That entry has only moved into a subfolder, and that share follows it.
+fn is_followed_above(folder: &Path, original: &Sampled, saved: &Contents) -> bool {
+    let above = Vec::from_iter(folder.ancestors().skip(1).filter_map(lasting_identity));
+    let shares = saved.identities.iter().filter(|it| above.contains(&it.1));
+    let shares = Vec::from_iter(shares.map(|it| it.0.path()));
+    let theirs = (saved.excluded.iter().chain(&saved.absent))
+        .filter(|(at, _)| shares.iter().any(|share| at.path().starts_with(share)));
+    let theirs = BTreeSet::from_iter(theirs.map(|(_, identity)| identity));
+    let mut entries = original.excluded(saved).map(|it| folder.join(it));
+    entries.any(|it| lasting_identity(&it).is_some_and(|identity| theirs.contains(&identity)))
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

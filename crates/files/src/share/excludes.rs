@@ -259,12 +259,11 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
 
 fn record_folder(saved: &mut Contents, path: &Path, patterns: &[String], omitted: &Omitted) {
     let top = resolved(path);
-    if let Some(original) = former_folder(&top, saved) {
-        // This folder stands for it from now on, so none of its subfolders may.
-        remember_times(saved, &original, false);
-    }
     remember(saved, &top, patterns, omitted);
-    remember_times(saved, &top, excludes_any(patterns));
+    // If the excluded entries have left, the earlier times tell the folder that has them now.
+    if !(excludes_any(patterns) && omitted.excluded.is_empty()) {
+        remember_times(saved, &top, excludes_any(patterns));
+    }
     // An empty list says that the folder does not want the patterns of its possible original.
     let is_kept = excludes_any(patterns)
         || originals(&top, saved).next().is_some()
