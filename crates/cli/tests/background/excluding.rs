@@ -305,6 +305,19 @@ fn every_copy_of_a_folder_that_is_gone_gets_its_patterns() {
 }
 
 #[test]
+fn the_patterns_follow_entries_into_a_sibling_below_a_share_with_other_patterns() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("term/course/1.key", "secret");
+    share(&teacher, &["term", "--exclude=*.tmp"]).fine();
+    share(&teacher, &["term/course", "--exclude=*.key"]).fine();
+    teacher.write("term/new/2.key", "secret");
+    let term = teacher.path("term");
+    rename(term.join("course/1.key"), term.join("new/1.key")).unwrap();
+    assert_eq!(share(&teacher, &["term/new"]).fine().json()["bytes"], 0);
+}
+
+#[test]
 fn a_file_can_be_lifted_again_after_it_was_excluded_again() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);

@@ -8,6 +8,7 @@ use std::time::UNIX_EPOCH;
 
 use peerglass_store::internal::lasting_identity;
 
+use crate::patterns::excluder;
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
 
@@ -129,9 +130,10 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
 fn is_followed_above(folder: &Path, original: &Sampled, saved: &Contents) -> bool {
     let above = Vec::from_iter(folder.ancestors().skip(1).filter_map(lasting_identity));
     let shares = saved.identities.iter().filter(|it| above.contains(&it.1));
-    let shares = Vec::from_iter(shares.map(|it| it.0.path()));
-    let theirs = (saved.excluded.iter().chain(&saved.absent))
-        .filter(|(at, _)| shares.iter().any(|share| at.path().starts_with(share)));
+    let shares =
+        Vec::from_iter(shares.flat_map(|(at, _, patterns)| excluder(&at.path(), patterns)));
+    let known = saved.excluded.iter().chain(&saved.absent);
+    let theirs = known.filter(|(at, _)| shares.iter().any(|excludes| excludes(&at.path(), true)));
     let theirs = BTreeSet::from_iter(theirs.map(|(_, identity)| identity));
     let mut entries = original.excluded(saved).map(|it| folder.join(it));
     entries.any(|it| lasting_identity(&it).is_some_and(|identity| theirs.contains(&identity)))

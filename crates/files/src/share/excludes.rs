@@ -260,7 +260,8 @@ pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omi
 fn record_folder(saved: &mut Contents, path: &Path, patterns: &[String], omitted: &Omitted) {
     let top = resolved(path);
     remember(saved, &top, patterns, omitted);
-    // If the excluded entries have left, the earlier times tell the folder that has them now.
+    // If the patterns match nothing, their entries may have left. The earlier times then tell the
+    // folder that has them now.
     if !(excludes_any(patterns) && omitted.excluded.is_empty()) {
         remember_times(saved, &top, excludes_any(patterns));
     }
