@@ -17,7 +17,13 @@ impl Record {
     /// Lets an undo restore this record, if an ordinary download of `tree` has used the bin since
     /// `mark`.
     pub fn add_to_bin(&self, tree: &Tree, mark: Mark) -> Result<(), StorageError> {
-        let Some((mut last, _)) = Bin::of(&self.destination).last_since(mark) else {
+        let bin = Bin::of(&self.destination);
+        // An earlier attempt may have been killed between its renames and this call.
+        let unrecorded = || {
+            let last = bin.last_since(Mark::default());
+            last.filter(|(it, _)| self.root != Some(tree.root) && Self::bases(it).is_empty())
+        };
+        let Some((mut last, _)) = bin.last_since(mark).or_else(unrecorded) else {
             return Ok(());
         };
         let is_file = |path: &Path| tree.get(path).is_some_and(|it| !it.is_directory());

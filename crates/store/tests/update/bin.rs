@@ -386,3 +386,17 @@ fn only_the_users_links_in_an_unfinished_download_go_to_the_bin() {
         assert_eq!(saved.read_link().unwrap(), Path::new("a"));
     }
 }
+
+#[test]
+fn an_undo_reverts_the_record_of_an_overwrite_that_was_killed_after_its_renames() {
+    let term = Term::with(&["a"]);
+    write(&term.sender(), "a", "second");
+    let root = term.publish();
+    let killed = Download::begin(&term.world.store, root, &term.out, true, 0).unwrap();
+    killed.fill(&term.world.source).unwrap();
+    killed.finish().unwrap();
+    drop(killed);
+    term.download(root);
+    assert_eq!(term.undo().unwrap().version, Some(root));
+    assert_eq!(changes(&term.update(root)), [("a", Change::Replaced)]);
+}
