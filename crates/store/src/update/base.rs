@@ -15,7 +15,7 @@ use crate::{Cid, StorageError};
 
 impl Record {
     /// Lets an undo restore this record, if an ordinary download of `tree` has used the bin since
-    /// `mark`.
+    /// `mark`, or the last operation before it has no base.
     pub fn add_to_bin(&self, tree: &Tree, mark: Mark) -> Result<(), StorageError> {
         let bin = Bin::of(&self.destination);
         // An earlier attempt may have been killed between its renames and this call.
