@@ -15,7 +15,7 @@ const CRATES: [&str; 5] = [
 ];
 /// The module that displaces files, and the wrappers of system calls.
 const EXEMPT: [&str; 2] = ["crates/store/src/displace/", "crates/store/src/platform"];
-const CALLS: [&str; 11] = [
+const CALLS: [&str; 14] = [
     "remove_file",
     "remove_dir_all",
     "remove_tree(",
@@ -26,7 +26,10 @@ const CALLS: [&str; 11] = [
     "File::create(",
     ".set_len(",
     ".truncate(true)",
+    ".write(true)",
+    "open_for_writing(",
     ".persist(&",
+    "private::persist(",
 ];
 
 const DATA: &str = "in the data directory or a temporary one";
@@ -52,17 +55,22 @@ const ALLOWED: &[(&str, usize, &str)] = &[
     ("files/src/piped.rs", 2, DATA),
     ("files/src/requests/socket/unix.rs", 1, DATA),
     ("files/src/scratch.rs", 1, DATA),
-    ("files/src/web/upload/folder.rs", 2, "unfinished uploads"),
+    (
+        "files/src/web/upload/folder.rs",
+        2,
+        "unfinished uploads, and nothing at a name that was free",
+    ),
     ("node/src/run.rs", 1, DATA),
     ("py/src/recorded.rs", 1, RESULTS),
     ("py/src/scenario_file.rs", 1, RESULTS),
     ("py/src/simulate.rs", 1, RESULTS),
-    ("store/src/disk/flat.rs", 6, DATA),
+    ("store/src/disk/create.rs", 2, DATA),
+    ("store/src/disk/flat.rs", 7, DATA),
     ("store/src/disk/other_stores.rs", 2, DATA),
     (
         "store/src/download/guard.rs",
         6,
-        "what the guard has found to be the sender's",
+        "what the guard has found to be the sender's, and an abandoned single file",
     ),
     (
         "store/src/download/install.rs",
@@ -71,11 +79,11 @@ const ALLOWED: &[(&str, usize, &str)] = &[
     ),
     (
         "store/src/download/output.rs",
-        2,
+        5,
         "files in the `.part`, after the guard has seen them",
     ),
-    ("store/src/private.rs", 1, DATA),
-    ("store/src/saved.rs", 2, DATA),
+    ("store/src/private.rs", 2, DATA),
+    ("store/src/saved.rs", 3, DATA),
     (
         "store/src/update/expiry.rs",
         2,
@@ -86,6 +94,7 @@ const ALLOWED: &[(&str, usize, &str)] = &[
         1,
         "nothing: both names are the same entry",
     ),
+    ("store/src/update/record.rs", 1, DATA),
     ("store/src/update/records.rs", 2, DATA),
     (
         "store/src/update/staging.rs",
@@ -135,6 +144,7 @@ mod tests {
         let judged = |text| judge("crates/store/src/update/apply.rs", text);
         assert!(judged("    fs::remove_file(path)?;").is_some());
         assert!(judged("    rename(from, to)?;").is_some());
+        assert!(judged("    File::options().write(true).open(path)?;").is_some());
         assert_eq!(
             judged("// remove_file\n rename_new(a, b)\nmod tests {\nfs::write"),
             None

@@ -106,6 +106,28 @@ fn a_repeated_overwrite_of_one_file_can_be_undone() {
 }
 
 #[test]
+fn an_undone_overwrite_of_one_file_is_no_edit_although_an_update_has_followed_it() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let first = tree(&pupil.path("course"));
+    for file in ["course/sheet", "course/slides"] {
+        teacher.write(file, "the second week");
+    }
+    let shared = share(&teacher, &["course"]).fine().json();
+    let ticket = field(&shared, "ticket");
+    let overwrite = ["get", ticket, "sheet", "-o", "course/", "--overwrite"];
+    run(&pupil, &overwrite).fine();
+    update(&teacher, &pupil, "course");
+    for _ in 0..2 {
+        pupil.run(&["undo", "course"]).fine();
+    }
+    assert!(tree(&pupil.path("course")) == first);
+    update(&teacher, &pupil, "course");
+    assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
+}
+
+#[test]
 fn keeping_a_file_inside_its_kept_folder_gets_a_warning() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, _) = publish_to(&teacher, &pupil);

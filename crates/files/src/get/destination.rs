@@ -149,9 +149,10 @@ impl Policy {
             })
             .await?;
         }
-        let watch = self.watch(&target.out, get.overwrite).await?;
+        let (watch, base) = self.watch(&target.out, get.overwrite).await?;
         let mut scope = Scope {
             bin: Some(watch.bin.clone()),
+            base,
             spare: Some(Arc::new(target.spare())),
             may_add: self.patterns.is_some() || target.is_copy_of(get.root),
             keeps_output: self.update,
@@ -186,16 +187,19 @@ impl Policy {
         })
     }
 
-    /// Watches the bin of `out`. A file of a larger copy is overwritten into the bin of that copy.
-    async fn watch(&self, out: &Path, overwrite: bool) -> Result<BinWatch, Error> {
+    /// Watches the bin of `out`. A file of a larger copy is overwritten into the bin of that copy,
+    /// whose journal needs the base that is returned too.
+    async fn watch(
+        &self,
+        out: &Path,
+        overwrite: bool,
+    ) -> Result<(BinWatch, Option<Vec<u8>>), Error> {
         let (policy, own) = (self.clone(), Bin::of(out));
         blocking(move || {
             let file = Some(own.copy()).filter(|it| overwrite && it.is_file());
-            let around = file
-                .and_then(|it| policy.records.copy_with(it))
-                .map(Bin::of);
-            let bin = around.unwrap_or(own);
-            Ok(BinWatch::new(bin, policy.records, &policy.reporter))
+            let (around, base) = file.and_then(|it| policy.records.copy_with(it)).unzip();
+            let bin = around.map(Bin::of).unwrap_or(own);
+            Ok((BinWatch::new(bin, policy.records, &policy.reporter), base))
         })
         .await
     }

@@ -2,8 +2,8 @@
 //!
 //! The `.part` of a directory looks like any folder, and users work in it while they wait. So a
 //! file there goes to the bin before it is removed or written over, unless all its bytes are known
-//! to be the sender's. The hidden staging directory of an update, and the `.part` of a single file,
-//! need no such care.
+//! to be the sender's. The `.part` of a single file is saved before it is written over, but goes with
+//! its download. The hidden staging directory of an update needs no such care.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -14,7 +14,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
 use super::names::part_path;
 use crate::disk::Root;
-use crate::displace::{Bin, Operation, Rescue, displace};
+use crate::displace::{Bin, Operation, Rescue, Step, displace};
 use crate::error::IoContext;
 use crate::own::is_staged;
 use crate::paths::{exists, is_directory, leaves};
@@ -55,13 +55,14 @@ impl Guard {
         }
     }
 
-    /// Uses `bin`, which may be that of a copy around the output.
-    pub(super) fn use_bin(&self, bin: Bin) {
+    /// Uses `bin`, which may be that of a copy around the output. Its journal begins with `base`.
+    pub(super) fn use_bin(&self, bin: Bin, base: Option<Vec<u8>>) {
         // A rescue into the output's own bin may have begun.
         if bin.copy() != Bin::of(&self.out).copy() {
             *lock(&self.rescue) = Rescue::new(bin.clone());
             *self.operation() = Operation::new(bin);
         }
+        self.operation().preface = Vec::from_iter(base.map(Step::Base));
     }
 
     pub(super) fn operation(&self) -> MutexGuard<'_, Operation> {
@@ -71,13 +72,18 @@ impl Guard {
     /// Prepares to resume the file at `path`, which is about to get this `size`.
     pub(super) fn resume(&self, path: &Path, size: u64) -> io::Result<()> {
         let found = path.symlink_metadata()?;
-        let is_earlier = |subpath| self.earlier.iter().any(|it| it.explains(subpath, path));
+        let is_single = path == self.part;
+        // Without the first blocks of its file, an earlier download could not explain any byte.
+        let explains = |it: &Tree, at| it.explains(at, path) || is_single && it.get(at).is_none();
+        let is_earlier = |subpath| self.earlier.iter().any(|it| explains(it, subpath));
         if self.guarded(path).is_none_or(is_earlier) {
             lock(&self.cleared).insert(path.to_owned());
             return Ok(());
         }
         lock(&self.cleared).remove(path);
-        match found.len() != size && holds_data(path, &found) {
+        // Other programs leave the start of a single file.
+        let is_start = is_single && found.len() < size;
+        match found.len() != size && !is_start && holds_data(path, &found) {
             true => self.preserve(path),
             false => Ok(()),
         }
@@ -89,7 +95,11 @@ impl Guard {
         // The lock makes the other writers of the file wait for the copy.
         let mut cleared = lock(&self.cleared);
         if let Some(subpath) = self.guarded(path).filter(|_| !cleared.contains(path)) {
-            let slot = lock(&self.rescue).slot(subpath)?;
+            let name = match path == self.part {
+                true => self.out.file_name().unwrap_or_default().as_ref(),
+                false => subpath,
+            };
+            let slot = lock(&self.rescue).slot(name)?;
             let copied = fs::copy(path, &slot).and_then(|_| flush_path(&slot));
             copied.inspect_err(|_| drop(fs::remove_file(&slot)))?;
             cleared.insert(path.to_owned());
@@ -103,7 +113,7 @@ impl Guard {
             return Ok(());
         }
         for (file, found) in leaves(path)? {
-            if let Some(subpath) = self.guarded(&file)
+            if let Some(subpath) = self.guarded(&file).filter(|_| file != self.part)
                 && (found.is_symlink() || found.is_file() && holds_data(&file, &found))
                 && !self.trees().any(|tree| tree.explains(subpath, &file))
             {
@@ -124,7 +134,7 @@ impl Guard {
         let all = leaves(&self.part).doing("list", &self.part)?;
         for (link, _) in all.iter().filter(|(_, found)| found.is_symlink()) {
             let mut trees = self.earlier.iter().chain([&*own]);
-            let removed = match self.guarded(link) {
+            let removed = match self.guarded(link).filter(|_| *link != self.part) {
                 Some(at) if !trees.any(|tree| tree.explains(at, link)) => self.move_to_bin(at),
                 _ => fs::remove_file(link),
             };
@@ -141,7 +151,7 @@ impl Guard {
     /// Returns the path below the `.part` of a file that a user may have written.
     fn guarded<'a>(&self, path: &'a Path) -> Option<&'a Path> {
         let subpath = path.strip_prefix(&self.part).ok()?;
-        (subpath.parent().is_some() && !is_staged(&self.out)).then_some(subpath)
+        (!is_staged(&self.out)).then_some(subpath)
     }
 
     fn trees(&self) -> impl Iterator<Item = &Tree> {

@@ -245,7 +245,7 @@ impl Download {
         state.output.may_add |= scope.may_add;
         state.output.overwrite &= !scope.keeps_output;
         if let Some(bin) = scope.bin.clone() {
-            state.output.guard.use_bin(bin);
+            state.output.guard.use_bin(bin, scope.base.clone());
         }
         drop(state);
         self.scope = scope;

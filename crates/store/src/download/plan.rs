@@ -53,6 +53,8 @@ pub struct Scope {
     pub keeps_output: bool,
     /// The bin of a copy that the output is in. Default: the output's own.
     pub bin: Option<Bin>,
+    /// What the record of that copy has for the output, from `Records::copy_with`.
+    pub base: Option<Vec<u8>>,
 }
 
 impl fmt::Debug for Scope {

@@ -1,7 +1,7 @@
 //! The *base* in a journal: the part of a record that an operation changes, as it was before.
 //!
 //! It has the format of a record. Its intents are the old entries, and its undone version is the
-//! version that the operation delivers.
+//! version that the operation delivers. A download of a single file delivers no version of the copy.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -58,6 +58,12 @@ impl Record {
         base.into_step()
     }
 
+    /// Returns the base of a download that overwrites only the entry `subpath`. A later update
+    /// adopts the new file, so an undo has to revert the record.
+    pub(super) fn base_at(&self, subpath: &Path) -> Vec<u8> {
+        self.excerpt([subpath.to_owned()].iter()).encode()
+    }
+
     /// Returns the base of an operation that changes `paths`.
     pub(super) fn excerpt<'a>(&self, paths: impl Iterator<Item = &'a PathBuf>) -> Self {
         let mut base = Self {
@@ -98,10 +104,11 @@ impl Record {
 
     /// Saves the record as it was before `bases`. Returns the version that is undone, if any.
     pub(super) fn revert(&mut self, mut bases: Vec<Self>) -> Result<Option<Cid>, StorageError> {
-        bases.retain(|base| base.undone.is_some());
-        let Some(delivered) = bases.last().map(|last| last.undone) else {
+        bases.retain(|it| it.undone.is_some() || !it.is_empty());
+        let delivered = bases.iter().rev().find_map(|it| it.undone).or(self.root);
+        if bases.is_empty() || delivered.is_none() {
             return Ok(None);
-        };
+        }
         self.intents.clear();
         // An ordinary download may have recorded the same root, but left out what differed.
         let mut earlier = bases.iter().flat_map(|base| &base.intents);
@@ -115,7 +122,9 @@ impl Record {
             }
             self.originals.extend(base.originals);
             Arc::make_mut(&mut self.nodes).extend(Arc::unwrap_or_clone(base.nodes));
-            (self.root, self.origin) = (base.root, base.origin);
+            if base.undone.is_some() {
+                (self.root, self.origin) = (base.root, base.origin);
+            }
         }
         let version = delivered.filter(|_| has_changed_entries || delivered != self.root);
         // After several undos, it is still the newest version that the sender offers.

@@ -100,12 +100,13 @@ impl Records {
         read_root(&self.empty(out).file)
     }
 
-    /// Returns the nearest copy above the absolute `path` to which that entry was delivered.
+    /// Returns the nearest copy above the absolute `path` to which that entry was delivered, and
+    /// the base of an operation that overwrites it.
     #[must_use]
-    pub fn copy_with<'a>(&self, path: &'a Path) -> Option<&'a Path> {
-        path.ancestors().skip(1).find(|copy| {
-            let subpath = path.strip_prefix(copy).unwrap_or(path);
-            self.load(copy).entries.contains_key(subpath)
+    pub fn copy_with<'a>(&self, path: &'a Path) -> Option<(&'a Path, Vec<u8>)> {
+        path.ancestors().skip(1).find_map(|copy| {
+            let (record, subpath) = (self.load(copy), path.strip_prefix(copy).ok()?);
+            (record.entries.contains_key(subpath)).then(|| (copy, record.base_at(subpath)))
         })
     }
 

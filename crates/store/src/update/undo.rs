@@ -64,13 +64,12 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
     let mut record = records.load(copy);
     let paths = Vec::from_iter(journal.steps.iter().flat_map(paths_of).cloned());
     let base = record.excerpt(paths.iter()).into_step();
+    let mut known = Vec::from_iter(bases.iter().filter(|it| it.undone.is_some()));
+    known.extend(known.first().and(Some(&record)));
     let mut undo = Undo {
         copy,
         journal: &journal,
-        records: bases
-            .iter()
-            .chain(bases.first().and(Some(&record)))
-            .collect(),
+        records: known,
         operation: Operation::new(bin.clone()),
         changes: BTreeMap::new(),
     };

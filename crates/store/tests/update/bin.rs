@@ -291,6 +291,31 @@ fn work_in_an_unfinished_download_goes_to_the_bin_and_the_senders_files_do_not()
 }
 
 #[test]
+fn an_edit_in_the_unfinished_download_of_one_file_goes_to_the_bin() {
+    let cases = [("NOTES", true), ("notes and more", true), ("not", false)];
+    for (content, is_edit) in cases {
+        let term = Term::new();
+        fs::remove_dir(term.sender()).unwrap();
+        fs::write(term.sender(), "notes").unwrap();
+        let root = term.publish();
+        let download = Download::begin(&term.world.store, root, &term.out, false, 0).unwrap();
+        download.fill(&term.world.source).unwrap();
+        drop(download);
+        fs::write(term.world.part(), content).unwrap();
+        term.download(root);
+        assert_eq!(fs::read(&term.out).unwrap(), b"notes");
+        let saved = term
+            .bin()
+            .join("part-1")
+            .join(term.out.file_name().unwrap());
+        assert_eq!(
+            fs::read_to_string(saved).ok().as_deref(),
+            is_edit.then_some(content)
+        );
+    }
+}
+
+#[test]
 fn an_undo_puts_nothing_of_an_unfinished_download_into_the_copy() {
     for case in [
         "same version",
