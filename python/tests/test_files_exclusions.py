@@ -44,9 +44,19 @@ class Course:
             # With a save in the same week, nothing would tell that it is the same file.
             exam = self.exam()
             exam.rename(exam.with_stem(f"test{next(self.names)}x"))
+        elif self.rng.random() < 0.2:
+            self.move_out()
         else:
             for _ in range(self.rng.randint(1, 4)):
                 self.change()
+
+    def move_out(self) -> None:
+        """Goes on in a new folder, and leaves the public files at the top behind."""
+        (new := self.top.with_name(next(self.names))).mkdir()
+        for entry in set(self.top.iterdir()) - set(self.files(PUBLIC)):
+            entry.rename(new / entry.name)
+        self.top = new
+        self.save(new / next(self.names), PUBLIC)
 
     def change(self) -> None:
         choice = self.rng.choice

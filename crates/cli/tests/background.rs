@@ -2,6 +2,7 @@
 
 #![cfg(unix)]
 
+mod crossing;
 mod excluding;
 mod hints;
 mod keeping;
@@ -10,6 +11,7 @@ mod parts;
 mod publishing;
 mod restart;
 mod side_by_side;
+mod warnings;
 
 use crate::support::{ALONE, Ended, Home, Running, field};
 

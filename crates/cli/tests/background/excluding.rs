@@ -2,6 +2,7 @@
 
 use std::fs::{self, rename};
 
+use super::crossing::copy;
 use super::moving::update;
 use super::publishing::publish_to;
 use super::{node, share};
@@ -86,13 +87,8 @@ fn only_a_copy_that_replaces_a_folder_gets_its_patterns() {
     teacher.write("course/sheet", "1");
     teacher.write("course/key/a", "secret");
     share(&teacher, &["course", "--exclude=key"]).fine();
-    for copy in ["staff", "restored"] {
-        let paths = ["course", copy].map(|it| teacher.path(it));
-        let copied = std::process::Command::new("cp")
-            .arg("-pR")
-            .args(paths)
-            .status();
-        assert!(copied.unwrap().success());
+    for to in ["staff", "restored"] {
+        copy(&teacher, "course", to);
     }
     teacher.write("next/course/key/a", "public!");
     let bytes = |arguments: &[&str]| share(&teacher, arguments).fine().json()["bytes"].clone();
@@ -282,6 +278,7 @@ fn the_patterns_follow_the_entries_of_a_folder_into_a_new_one() {
         }
         let lifting = ["physics", "--exclude", &format!("!{}", files[1])];
         assert_eq!(share(&teacher, &lifting).fine().json()["bytes"], 7);
+        assert_eq!(share(&teacher, &["physics"]).fine().json()["bytes"], 7);
     }
 }
 
@@ -293,10 +290,8 @@ fn every_copy_of_a_folder_that_is_gone_gets_its_patterns() {
     teacher.write("course/exam", "secret");
     share(&teacher, &["course", "--exclude=/exam"]).fine();
     fs::create_dir(teacher.path("both")).unwrap();
-    for copy in ["both/a", "both/b", "c"] {
-        let paths = ["course", copy].map(|it| teacher.path(it));
-        let mut cp = std::process::Command::new("cp");
-        assert!(cp.arg("-pR").args(paths).status().unwrap().success());
+    for to in ["both/a", "both/b", "c"] {
+        copy(&teacher, "course", to);
     }
     fs::remove_dir_all(teacher.path("course")).unwrap();
     for (path, bytes) in [("both", 2), ("both", 2), ("c", 1)] {
@@ -460,7 +455,7 @@ fn an_exclusion_on_a_disk_outlasts_a_share_without_that_disk() {
     let plugged = Small::bind(&disk, &mount_point);
     share(&teacher, &["course", "--exclude=/week/usb/grades"]).fine();
     drop(plugged);
-    share(&teacher, &["course"]).fine();
+    assert!(!share(&teacher, &["course"]).fine().err.contains("is gone"));
     rename(teacher.path("course/week"), teacher.path("course/first")).unwrap();
     share(&teacher, &["course"]);
     let mount_point = teacher.path("course/first/usb");

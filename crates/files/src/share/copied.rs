@@ -1,14 +1,13 @@
 //! Recognises a folder that was moved to another disk, or restored from a backup. Its entries have
 //! new identities there, but keep their modification times.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use peerglass_store::internal::lasting_identity;
 
-use crate::patterns::excluder;
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
 
@@ -39,25 +38,39 @@ pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item =
     })
 }
 
-/// Returns a function for a walk. Given an entry that a folder had excluded before it was
-/// [gone](Sampled::is_gone), in a copy of that folder, it returns the copy.
-pub(super) fn copy_finder(saved: &Contents) -> impl Fn(&Path) -> Option<PathBuf> + use<> {
-    let mut missing = sampled_folders(saved);
-    missing.retain(Sampled::is_gone);
-    let mut by_name = BTreeMap::<OsString, Vec<_>>::new();
-    for (number, folder) in missing.iter().enumerate() {
-        for subpath in folder.excluded(saved) {
-            let name = subpath.file_name().unwrap_or_default().to_owned();
-            by_name.entry(name).or_default().push((number, subpath));
+/// Recognises the excluded entries in a copy of their folder, during a walk.
+pub(super) struct CopyFinder {
+    folders: Vec<Sampled>,
+    /// The numbers of those folders with the subpaths of their excluded entries, by name.
+    by_name: BTreeMap<OsString, Vec<(usize, PathBuf)>>,
+}
+
+impl CopyFinder {
+    pub(super) fn new(saved: &Contents) -> Self {
+        let folders = sampled_folders(saved);
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        for (number, folder) in folders.iter().enumerate() {
+            for subpath in folder.excluded(saved) {
+                let name = subpath.file_name().unwrap_or_default().to_owned();
+                by_name.entry(name).or_default().push((number, subpath));
+            }
         }
+        Self { folders, by_name }
     }
-    move |entry| {
-        let mut namesakes = by_name.get(entry.file_name()?)?.iter();
-        namesakes.find_map(|(number, subpath)| {
-            let copy = entry.ancestors().nth(subpath.components().count())?;
-            (entry.ends_with(subpath) && missing[*number].has_sample_in(copy))
-                .then(|| copy.to_owned())
-        })
+
+    /// Returns each folder that has excluded the like of `entry`, with its copy above `entry`. The
+    /// two may be the same folder.
+    pub(super) fn find<'a>(&self, entry: &'a Path) -> impl Iterator<Item = (&Path, &'a Path)> {
+        let namesakes = entry.file_name().and_then(|it| self.by_name.get(it));
+        namesakes
+            .into_iter()
+            .flatten()
+            .filter_map(|(number, subpath)| {
+                let original = &self.folders[*number];
+                let copy = entry.ancestors().nth(subpath.components().count())?;
+                (entry.ends_with(subpath) && original.has_sample_in(copy))
+                    .then_some((&*original.path, copy))
+            })
     }
 }
 
@@ -117,26 +130,23 @@ fn sampled_folders(saved: &Contents) -> Vec<Sampled> {
 
 /// Returns the original of `folder` if that is gone, unless `folder` has been shared since.
 pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> {
-    let is_new = match lasting_identity(folder) {
-        Some(identity) => saved.identities.iter().all(|it| it.1 != identity),
-        None => saved.excludes.iter().all(|it| it.0.path() != folder),
-    };
-    let is_former = |it: &Sampled| it.is_gone() && !is_followed_above(folder, it, saved);
-    is_new.then(|| Some(originals(folder, saved).find(is_former)?.path))?
+    let is_former = |it: &Sampled| it.is_gone() && !is_inside(folder, &it.path, saved);
+    is_new(folder, saved).then(|| Some(originals(folder, saved).find(is_former)?.path))?
 }
 
-/// Returns whether a share above `folder` has itself excluded an entry that makes `folder` look like
-/// a copy of `original`. That entry has only moved into a subfolder, and that share follows it.
-fn is_followed_above(folder: &Path, original: &Sampled, saved: &Contents) -> bool {
+/// Returns whether no patterns were ever saved for `folder`.
+pub(super) fn is_new(folder: &Path, saved: &Contents) -> bool {
+    match lasting_identity(folder) {
+        Some(identity) => saved.identities.iter().all(|it| it.1 != identity),
+        None => saved.excludes.iter().all(|it| it.0.path() != folder),
+    }
+}
+
+/// Returns whether `folder` is inside the one that was shared at `original`, whose entries have then
+/// only moved into a subfolder.
+fn is_inside(folder: &Path, original: &Path, saved: &Contents) -> bool {
     let above = Vec::from_iter(folder.ancestors().skip(1).filter_map(lasting_identity));
-    let shares = saved.identities.iter().filter(|it| above.contains(&it.1));
-    let shares =
-        Vec::from_iter(shares.flat_map(|(at, _, patterns)| excluder(&at.path(), patterns)));
-    let known = saved.excluded.iter().chain(&saved.absent);
-    let theirs = known.filter(|(at, _)| shares.iter().any(|excludes| excludes(&at.path(), true)));
-    let theirs = BTreeSet::from_iter(theirs.map(|(_, identity)| identity));
-    let mut entries = original.excluded(saved).map(|it| folder.join(it));
-    entries.any(|it| lasting_identity(&it).is_some_and(|identity| theirs.contains(&identity)))
+    (saved.identities.iter()).any(|(at, it, _)| at.path() == original && above.contains(it))
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

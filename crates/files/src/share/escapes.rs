@@ -1,35 +1,30 @@
 //! [`Escapes`]: the excluded entries that may be shared now, because no pattern has followed them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use peerglass_core::internal::escape::word;
 
+use crate::left_out::LeftOut;
 use crate::patterns::literal;
 use crate::report::Reporter;
 use crate::text::{name, name_some};
 
-/// All paths are relative to the shared folder.
+/// The paths of entries in the shared folder are relative to it.
 #[derive(Default)]
 pub(super) struct Escapes {
-    /// The old and new paths of the files that have left their wildcard by a rename.
-    pub(super) renamed: Vec<(PathBuf, PathBuf)>,
+    /// The old paths of the files that have left their wildcard by a rename, by their new paths.
+    pub(super) renamed: BTreeMap<PathBuf, PathBuf>,
+    /// The copies of excluded entries, by the folder that has the originals.
+    pub(super) copies: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
     /// The entries that were not found, and may be in the share under other names.
     pub(super) lost: Vec<PathBuf>,
 }
 
 impl Escapes {
-    /// Warns of those that the share of `path` may have, although it `excludes` some entries.
-    pub(super) fn warn(
-        &self,
-        path: &Path,
-        excludes: impl Fn(&Path, bool) -> bool,
-        reporter: &Reporter,
-    ) {
-        let is_shared = |new: &Path| {
-            let mut above = new.ancestors().skip(1);
-            !excludes(&path.join(new), false) && !above.any(|it| excludes(&path.join(it), true))
-        };
-        for (old, new) in self.renamed.iter().filter(|(_, new)| is_shared(new)) {
+    /// Warns of them after the share of `path`, which could not read what it has `left_out`.
+    pub(super) fn warn(&self, path: &Path, left_out: &[LeftOut], reporter: &Reporter) {
+        for (new, old) in &self.renamed {
             reporter.warn(format_args!(
                 "the excluded {} is now {}, which no pattern matches: if it is still private, \
                  share {} again with --exclude {}",
@@ -39,13 +34,31 @@ impl Escapes {
                 word(literal(new))
             ));
         }
-        if let all @ 1.. = self.lost.len() {
+        for (original, copies) in &self.copies {
+            reporter.warn(format_args!(
+                "{} is shared with copies of what {} excludes ({}): if they are private too, share \
+                 it again with an --exclude for each",
+                name(path),
+                name(original),
+                list(&Vec::from_iter(copies))
+            ));
+        }
+        let top = std::path::absolute(path).unwrap_or_default();
+        let unread = Vec::from_iter(left_out.iter().filter(|it| !it.is_hidden));
+        let is_unread = |entry: &Path| unread.iter().any(|it| entry.starts_with(&it.path));
+        let lost = Vec::from_iter(self.lost.iter().filter(|it| !is_unread(&top.join(it))));
+        if !lost.is_empty() {
             reporter.warn(format_args!(
                 "something excluded is gone, or has another name ({}): if it is still in {}, \
                  share that again with an --exclude for the new name",
-                name_some(self.lost.iter().map(|it| it.display().to_string()), all),
+                list(&lost),
                 name(path)
             ));
         }
     }
+}
+
+fn list(subpaths: &[&PathBuf]) -> String {
+    let names = subpaths.iter().map(|it| it.display().to_string());
+    name_some(names, subpaths.len())
 }

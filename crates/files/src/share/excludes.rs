@@ -8,12 +8,12 @@ use peerglass_core::internal::escape::word;
 use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
-use super::copied::{copy_finder, former_folder, missing_namesake, originals, remember_times};
-use super::escapes::Escapes;
+use super::copied::{former_folder, missing_namesake, originals, remember_times};
 use super::listing::Omitted;
 use super::mistakes::{self, warn_of_unused_exceptions};
-use super::moved::following_moves;
-use super::remembered::remember;
+use super::moved::{earlier_path, following_moves};
+use super::remembered::{forget, remember, tag};
+use super::sightings::{Moved, Sightings};
 use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::options::share::ShareOptions;
@@ -63,21 +63,18 @@ impl Excludes {
         Ok(saved)
     }
 
-    /// Returns the patterns with which to share `path`: the saved ones, then those `given`. Also
-    /// returns the excluded entries that the saved ones could not follow.
-    pub(super) fn choose(
+    /// Returns the saved patterns of `path` with those for its entries that have moved, unless the
+    /// patterns `given` drop them. Also returns the excluded entries that were not found.
+    pub(super) fn follow(
         &self,
         path: &Path,
         given: &[String],
         reporter: &Reporter,
-    ) -> Result<(Vec<String>, Escapes), Error> {
-        let saved = self.of(path);
-        if !path.is_dir() {
-            return Ok((given.to_vec(), Escapes::default()));
-        } else if includes_all(given) {
-            warn_of_unused_exceptions(path, &[], given, reporter)?;
-            return Ok((given.to_vec(), Escapes::default()));
+    ) -> Result<(Vec<String>, Vec<PathBuf>), Error> {
+        if !path.is_dir() || includes_all(given) {
+            return Ok(Default::default());
         }
+        let saved = self.of(path);
         let unrepeated = Vec::from_iter(saved.iter().filter(|it| !given.contains(it)).cloned());
         if excludes_any(&unrepeated) {
             reporter.warn(format_args!(
@@ -86,25 +83,38 @@ impl Excludes {
                 one_line(unrepeated.join(", "))
             ));
         }
-        let top = resolved(path);
         if saved.is_empty() {
             self.warn_of_missing_namesake(path, given, reporter);
         }
-        let followed = following_moves(&top, &saved, &self.0)?;
-        warn_of_unused_exceptions(path, &followed.patterns, given, reporter)?;
-        let patterns = merge(&followed.patterns, given);
+        following_moves(&resolved(path), &saved, &self.0)
+    }
+
+    /// Names those of the `earlier` patterns of `path` that are not saved yet, and those `given`
+    /// that lift nothing.
+    pub(super) fn warn_of_changes(
+        &self,
+        path: &Path,
+        earlier: &[String],
+        given: &[String],
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        if !path.is_dir() {
+            return Ok(());
+        }
+        warn_of_unused_exceptions(path, earlier, given, reporter)?;
+        let (saved, patterns) = (self.of(path), merge(earlier, given));
         let is_new =
             |it: &&String| !is_negation(it) && !saved.contains(it) && patterns.contains(it);
-        for pattern in followed.patterns.iter().filter(is_new) {
+        for pattern in earlier.iter().filter(is_new) {
             reporter.warn(format_args!(
                 "{} gets the pattern {}, because something excluded seems to have moved there: \
-             --exclude {} shares all that it matches",
+                 --exclude {} shares all that it matches",
                 name(path),
                 one_line(pattern),
                 word(format!("!{pattern}"))
             ));
         }
-        Ok((patterns, followed.escapes))
+        Ok(())
     }
 
     /// Warns at the first share of `path` if it may have left its patterns on another disk.
@@ -166,16 +176,36 @@ impl Excludes {
         all
     }
 
-    /// Returns a function for a walk. Given an entry and whether it is a directory, it returns the
-    /// folder that this shows to have been shared with patterns, at any path.
-    pub(super) fn recognizer(&self) -> impl Fn(&Path, bool) -> Option<PathBuf> {
-        let known = BTreeSet::from_iter(self.0.identities.iter().map(|it| &it.1));
-        let copy_with = copy_finder(&self.0);
-        move |entry, is_directory| {
-            let is_known = || lasting_identity(entry).is_some_and(|it| known.contains(&it));
-            let renamed = (is_directory && !known.is_empty() && is_known()).then(|| entry.into());
-            renamed.or_else(|| copy_with(entry)).map(|it| resolved(&it))
-        }
+    /// Begins a check of the entries of `path`.
+    pub(super) fn sightings<'a>(&'a self, path: &'a Path) -> Sightings<'a> {
+        Sightings::new(path, &self.0)
+    }
+
+    /// Returns the tags of the `moved` entries of `top` that need no longer be sought. One that a
+    /// `related` folder has excluded and still follows is sought until that folder is shared.
+    pub(super) fn taken_over(
+        &self,
+        top: &Path,
+        related: &BTreeSet<PathBuf>,
+        moved: &[Moved],
+    ) -> Result<Vec<u64>, Error> {
+        let matcher = |folder: &Path| {
+            let (now, patterns) = (folder.to_owned(), self.of(folder));
+            let before = excluder(&earlier_path(folder, &self.0), &patterns)?;
+            let after = excluder(folder, &patterns)?;
+            Ok::<_, Error>(move |it: &Moved| {
+                top.join(&it.subpath).starts_with(&now)
+                    && (before(&it.old, it.is_directory) || after(&it.old, it.is_directory))
+            })
+        };
+        let related = related.iter().filter(|_| !moved.is_empty());
+        let others: Vec<_> = related.map(|it| matcher(it)).collect::<Result<_, _>>()?;
+        let is_own = matcher(top)?;
+        let is_taken = |it: &&Moved| {
+            !it.is_decided || is_own(it) || !others.iter().any(|is_theirs| is_theirs(it))
+        };
+        let taken = moved.iter().filter(is_taken);
+        Ok(taken.map(|it| tag(&it.old, &it.identity)).collect())
     }
 
     /// Returns those `relatives` of `path` that have patterns, with their patterns, unless the
@@ -197,7 +227,7 @@ impl Excludes {
             if patterns.is_empty() {
                 continue;
             }
-            let patterns = following_moves(folder, &patterns, &self.0)?.patterns;
+            let (patterns, _) = following_moves(folder, &patterns, &self.0)?;
             let excludes = excluder(folder, &patterns)?;
             let path = name(path);
             let effect = match canonical.ancestors().any(|up| excludes(up, up.is_dir())) {
@@ -245,6 +275,7 @@ pub(super) fn merge(saved: &[String], given: &[String]) -> Vec<String> {
 /// Records the patterns of `request`, and what its share has `omitted`. It blocks.
 pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omitted) {
     let top = resolved(&request.path.path());
+    forget(saved, &request.taken_over);
     for (folder, patterns) in &request.inherited {
         // A copy below `top` is recognised only until its samples change.
         let folder = folder.path();
@@ -298,6 +329,6 @@ pub(super) fn excludes_any(patterns: &[String]) -> bool {
     !patterns.iter().all(|it| is_negation(it))
 }
 
-fn includes_all(patterns: &[String]) -> bool {
+pub(super) fn includes_all(patterns: &[String]) -> bool {
     patterns.iter().any(|it| it == INCLUDE_ALL)
 }

@@ -12,9 +12,10 @@ mod others;
 pub(crate) mod outcome;
 pub(crate) mod plan;
 mod remembered;
+mod request;
+mod sightings;
 mod walk;
 
-use std::collections::BTreeSet;
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,118 +24,18 @@ use peerglass_node::internal::NodeExt;
 use peerglass_node::{Network, Node, Ticket};
 use peerglass_store::disk::Root;
 use peerglass_store::internal::DiskStoreExt;
-use peerglass_store::update::is_bin;
-use peerglass_store::{Cid, HashKind, ImportOptions, StorageError, Why, export, parse_cid, unixfs};
+use peerglass_store::{Cid, StorageError, Why, export, parse_cid, unixfs};
 
-use self::excludes::{Excludes, excludes_any};
 use self::listing::{Decisions, Omitted};
 use self::outcome::{Protected, Share};
-use self::walk::walk;
-use crate::error::{Code, Error, While};
+use crate::error::{Error, While};
 use crate::offer::Offer;
-use crate::options::Options;
-use crate::options::hash::Hash;
-use crate::options::share::ShareOptions;
-use crate::patterns::excluder;
-use crate::raw_path::RawPath;
 use crate::report::{Reporter, Stage};
 use crate::requests::ShareRequest;
 use crate::saved::HandedShare;
 use crate::service::Service;
 use crate::stores::entry::{Entry, cids};
-use crate::stores::resolved;
 use crate::tasks::blocking;
-use crate::text::name;
-
-impl ShareRequest {
-    /// Measures `path`, so that a mistyped one is reported before anything is served.
-    fn new(
-        path: &Path,
-        saved: &Excludes,
-        options: &ShareOptions,
-        node: &Options,
-        reporter: &Reporter,
-    ) -> Result<Self, Error> {
-        if resolved(path)
-            .iter()
-            .any(|it| is_bin(it.as_encoded_bytes()))
-        {
-            let why = "a bin is never shared: copy the files that you need out of it";
-            return Err(Error::new(
-                Code::Usage,
-                format!("share {}", name(path)),
-                why,
-            ));
-        }
-        let relatives = saved.relatives(&resolved(path));
-        let (exclude, escapes) = saved.choose(path, &options.exclude, reporter)?;
-        let mut request = Self {
-            path: RawPath::absolute(path),
-            hash: options.hash,
-            hidden: options.hidden,
-            exclude,
-            inherited: saved.inherit(path, &relatives, &options.exclude, reporter)?,
-            permissions: options.permissions,
-            times: options.times,
-            bytes: 0,
-            once: None,
-            swarm: node.swarm,
-        };
-        // Measuring also finds renamed folders. A search of its own would slow down every share
-        // after such a folder is deleted, because that looks like a rename.
-        let (excludes, mut found) = (request.excluder(path)?, BTreeSet::new());
-        let recognize = saved.recognizer();
-        request.bytes = walk(path, options.hidden, |entry, is_directory| {
-            let is_excluded = excludes(entry, is_directory);
-            found.extend(recognize(entry, is_directory && !is_excluded));
-            is_excluded
-        })?;
-        found.remove(&resolved(path));
-        let renamed = saved.inherit(path, &(&found - &relatives), &options.exclude, reporter)?;
-        if !renamed.is_empty() {
-            request.inherited.extend(renamed);
-            request.bytes = walk(path, options.hidden, request.excluder(path)?)?;
-        }
-        escapes.warn(path, request.excluder(path)?, reporter);
-        Ok(request)
-    }
-
-    fn has_patterns(&self) -> bool {
-        excludes_any(&self.exclude) || !self.inherited.is_empty()
-    }
-
-    /// Returns a test for whether an entry below `path` is left out of the share.
-    fn excluder(&self, path: &Path) -> Result<impl Fn(&Path, bool) -> bool + use<>, Error> {
-        let own = excluder(path, &self.exclude)?;
-        let others = self
-            .inherited
-            .iter()
-            .map(|(at, it)| excluder(&at.path(), it));
-        let others: Vec<_> = others.collect::<Result<_, _>>()?;
-        let (roots, canonical) = ([self.path.path(), path.to_owned()], resolved(path));
-        Ok(move |entry: &Path, is_directory| {
-            let below = || roots.iter().find_map(|root| entry.strip_prefix(root).ok());
-            own(entry, is_directory)
-                || others
-                    .iter()
-                    .any(|other| below().is_some_and(|it| other(&canonical.join(it), is_directory)))
-        })
-    }
-
-    fn import_options(&self, network: Network) -> ImportOptions {
-        ImportOptions {
-            hash: match (self.hash, network) {
-                // IPFS peers may support nothing else.
-                (Some(Hash::Sha256), _) | (None, Network::Ipfs) => HashKind::Sha256,
-                (Some(Hash::Blake3) | None, _) => HashKind::Blake3,
-            },
-            hidden: self.hidden,
-            permissions: self.permissions,
-            times: self.times,
-            ..ImportOptions::default()
-        }
-    }
-}
 
 /// Hashes `path` and starts serving it. `on_read` receives the bytes read so far.
 pub(crate) async fn import_share(

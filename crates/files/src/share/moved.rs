@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 use peerglass_store::internal::lasting_identity;
 
 use super::copied::former_folder;
-use super::escapes::Escapes;
 use super::names::Name;
 use super::remembered::{relocate_entries, renamed_from};
 use super::walk::walk;
@@ -20,23 +19,15 @@ use crate::patterns::{exact_excluder, excluder, literal};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
 
-/// What has become of the exclusions of a folder.
-pub(super) struct Followed {
-    pub(super) patterns: Vec<String>,
-    pub(super) escapes: Escapes,
-}
-
-/// Extends `patterns` to the entries of `folder` that were excluded at another path, or
-/// would be if their folder had not moved.
+/// Extends `patterns` to the entries of `folder` that were excluded at another path in it, or would
+/// be if their folder had not moved. Also returns the subpaths of those that were not found.
 pub(super) fn following_moves(
     folder: &Path,
     patterns: &[String],
     saved: &Contents,
-) -> Result<Followed, Error> {
-    let mut saved = saved.clone();
-    if let Some(former) = renamed_from(folder, &saved).or_else(|| former_folder(folder, &saved)) {
-        relocate_entries(&mut saved, &former, folder);
-    }
+) -> Result<(Vec<String>, Vec<PathBuf>), Error> {
+    let (former, mut saved) = (earlier_path(folder, saved), saved.clone());
+    relocate_entries(&mut saved, &former, folder);
     let mut search = Search::new(folder, patterns, &saved)?;
     if search.seeks_files() || !search.parents.is_empty() {
         walk(folder, true, |entry, is_directory| {
@@ -44,18 +35,29 @@ pub(super) fn following_moves(
         })?;
     }
     let subpath = |it: &PathBuf| it.strip_prefix(folder).unwrap_or(it).to_owned();
-    let renamed = search.released.iter();
-    Ok(Followed {
-        patterns: search.extend(folder, patterns)?,
-        escapes: Escapes {
-            renamed: Vec::from_iter(renamed.map(|(old, new)| (subpath(old), subpath(new)))),
-            lost: search.lost().iter().map(subpath).collect(),
-        },
-    })
+    let lost = search.lost().iter().map(subpath).collect();
+    Ok((search.extend(folder, patterns)?, lost))
+}
+
+/// Returns the path below which the excluded entries of `folder` are remembered.
+pub(super) fn earlier_path(folder: &Path, saved: &Contents) -> PathBuf {
+    let former = renamed_from(folder, saved).or_else(|| former_folder(folder, saved));
+    former.unwrap_or_else(|| folder.to_owned())
+}
+
+/// Returns whether an entry stays excluded after a move from `old` to `new`. `is_named` tells whether
+/// a pattern without a wildcard has excluded it.
+pub(super) fn is_followed(
+    old: &Path,
+    new: &Path,
+    is_directory: bool,
+    is_named: impl FnOnce() -> bool,
+) -> bool {
+    is_directory || Name::of(old).is_kept_in(&Name::of(new)) || is_named()
 }
 
 /// The paths at which entries were, by their identities. Related shares may know different paths.
-type Departed = BTreeMap<Vec<u8>, Vec<PathBuf>>;
+pub(super) type Departed = BTreeMap<Vec<u8>, Vec<PathBuf>>;
 type Matcher = Box<dyn Fn(&Path, bool) -> bool + Send + Sync>;
 
 /// A search of one folder for the excluded entries that have left their paths.
@@ -77,8 +79,6 @@ struct Search {
     found: Vec<(PathBuf, bool)>,
     /// The old and new paths of `parents`.
     renames: Vec<(PathBuf, PathBuf)>,
-    /// The old and new paths of the files that have left their wildcard.
-    released: Vec<(PathBuf, PathBuf)>,
     /// The `entries` whose fate is known.
     explained: BTreeSet<PathBuf>,
     excluded_folders: Vec<PathBuf>,
@@ -106,7 +106,6 @@ impl Search {
             parents: departed(folder, &saved.parents),
             found: Vec::new(),
             renames: Vec::new(),
-            released: Vec::new(),
             explained: BTreeSet::new(),
             excluded_folders: Vec::new(),
             shared_extensions: BTreeSet::new(),
@@ -133,26 +132,27 @@ impl Search {
             (self.excluded_folders).extend(is_directory.then(|| entry.to_owned()));
             return true;
         }
-        let name = Name::of(entry);
-        let is_followed = |old: &PathBuf| {
-            is_directory || (self.matches_exactly)(old, false) || Name::of(old).is_kept_in(&name)
+        let was_excluded = |old: &PathBuf| {
+            is_followed(old, entry, is_directory, || {
+                (self.matches_exactly)(old, false)
+            })
         };
-        let is_excluded = former.iter().any(is_followed)
-            || self.has_excluded_name(entry, &name, is_directory)
+        let is_excluded = former.iter().any(was_excluded)
+            || self.has_excluded_name(entry, is_directory)
             || self.has_moved_along(entry, is_directory);
         let with_new = |old| (old, entry.to_owned());
         (self.renames).extend(former_parents.into_iter().map(with_new));
         if is_excluded {
             self.found.push((entry.to_owned(), is_directory));
         } else {
-            (self.released).extend(former.into_iter().next().map(with_new));
             (self.shared_extensions).extend(entry.extension().map(OsString::from));
         }
         is_excluded
     }
 
     /// An editor saves a file as a new one, so only its name or folder tells where it was.
-    fn has_excluded_name(&self, entry: &Path, name: &Name, is_directory: bool) -> bool {
+    fn has_excluded_name(&self, entry: &Path, is_directory: bool) -> bool {
+        let name = &Name::of(entry);
         let is_similar = |(old, has_vanished): &(Name, bool)| match old == name {
             true => *has_vanished,
             false => !is_directory && old.resembles(name),
@@ -230,9 +230,12 @@ fn relocated(pattern: &str, from: &str, to: &str) -> Option<String> {
 }
 
 /// Returns those of the `known` entries below `folder` that are no longer at their paths.
-fn departed(folder: &Path, known: &[(RawPath, Vec<u8>)]) -> Departed {
+pub(super) fn departed<'a>(
+    folder: &Path,
+    known: impl IntoIterator<Item = &'a (RawPath, Vec<u8>)>,
+) -> Departed {
     let mut all = Departed::new();
-    for (at, identity) in known.iter().map(|(at, it)| (at.path(), it)) {
+    for (at, identity) in known.into_iter().map(|(at, it)| (at.path(), it)) {
         if at.starts_with(folder) && lasting_identity(&at).as_ref() != Some(identity) {
             all.entry(identity.clone()).or_default().push(at);
         }

@@ -13,6 +13,7 @@ use peerglass_node::internal::NodeExt;
 use peerglass_node::{Node, Ticket};
 use peerglass_store::unixfs::safe_name;
 
+use super::escapes::Escapes;
 use super::excludes::Excludes;
 use super::others::{reconcile, warn_of_damage, warn_of_taken_names};
 use super::outcome::{Protected, Share};
@@ -64,8 +65,15 @@ pub(crate) type OnStep<'a> = &'a mut dyn FnMut(Step<'_>) -> Result<(), Error>;
 
 /// Paths that were checked and are ready to be shared.
 pub struct Plan {
-    paths: Vec<(PathBuf, ShareRequest)>,
+    paths: Vec<Planned>,
     options: ShareOptions,
+}
+
+/// One path of a plan.
+struct Planned {
+    path: PathBuf,
+    request: ShareRequest,
+    escapes: Escapes,
 }
 
 impl Plan {
@@ -84,10 +92,13 @@ impl Plan {
         let saved = Excludes::check(dir, paths, &options)?;
         let mut requests = Vec::new();
         for path in paths {
-            requests.push((
-                path.to_path_buf(),
-                ShareRequest::new(path, &saved, &options, node, &dir.reporter)?,
-            ));
+            let (request, escapes) =
+                ShareRequest::new(path, &saved, &options, node, &dir.reporter)?;
+            requests.push(Planned {
+                path: path.to_path_buf(),
+                request,
+                escapes,
+            });
         }
         warn_of_damage(dir, paths)?;
         if options.publish || options.findable {
@@ -159,10 +170,10 @@ impl Plan {
             report_early(code, self.bytes(), &dir.reporter);
         }
         let mut shares = Vec::new();
-        for (_, planned) in &self.paths {
+        for planned in &self.paths {
             let request = ShareRequest {
                 once: code.clone().filter(|_| options.once),
-                ..planned.clone()
+                ..planned.request.clone()
             };
             let request = match request.exclude.is_empty() {
                 _ if !request.inherited.is_empty() => Request::ShareInheriting(request),
@@ -235,14 +246,15 @@ impl Plan {
         let read = Arc::new(AtomicU64::new(0));
         let import_all = async {
             let mut all = Vec::new();
-            for ((path, request), name) in self.paths.iter().zip(names) {
+            for (planned, name) in self.paths.iter().zip(names) {
+                let Planned { path, request, .. } = planned;
                 let (read, before) = (Arc::clone(&read), read.load(Ordering::Relaxed));
                 let on_read = move |bytes| read.store(before + bytes, Ordering::Relaxed);
                 let (mut share, ticket) =
                     import_share(service, path, request, reporter, on_read).await?;
                 (share.path, share.code) = (name.display().to_string(), Some(code.to_string()));
                 share.link.clone_from(&link);
-                self.report(&mut share, request, reporter);
+                self.report(&mut share, planned, reporter);
                 on_step(Step::Shared(&share))?;
                 all.push((share, ticket));
             }
@@ -306,7 +318,9 @@ impl Plan {
     }
 
     /// Says what a finished share lacks and has, and what it means for followers.
-    fn report(&self, share: &mut Share, request: &ShareRequest, reporter: &Reporter) {
+    fn report(&self, share: &mut Share, planned: &Planned, reporter: &Reporter) {
+        let request = &planned.request;
+        (planned.escapes).warn(&planned.path, &share.left_out, reporter);
         let has_excluded = share
             .listing
             .as_ref()
@@ -342,7 +356,7 @@ impl Plan {
     }
 
     fn bytes(&self) -> u64 {
-        self.paths.iter().map(|(_, request)| request.bytes).sum()
+        self.paths.iter().map(|it| it.request.bytes).sum()
     }
 }
 

@@ -4,11 +4,10 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use peerglass_store::HashKind;
 use peerglass_store::internal::{lasting_identity, under};
 
 use super::listing::Omitted;
-use super::walk::walk;
-use crate::error::Error;
 use crate::patterns::{exact_excluder, excluder};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
@@ -36,14 +35,13 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     }));
     let is_others = |entry: &Path| others.iter().any(|it| it(entry, !entry.is_file()));
     let own = excluder(top, patterns).ok();
+    let is_own = |entry: &Path| own.as_ref().is_some_and(|it| it(entry, !entry.is_file()));
     let stays = |entry: &RawPath| {
         let entry = entry.path();
         let Ok(subpath) = entry.strip_prefix(top) else {
             return true;
         };
-        let is_directory = !entry.is_file();
-        let is_own =
-            new.contains(&entry) || own.as_ref().is_some_and(|it| it(&entry, is_directory));
+        let is_own = new.contains(&entry) || is_own(&entry);
         unread.iter().any(|it| subpath.starts_with(it)) || !is_own && is_others(&entry)
     };
     let earlier = Vec::from_iter(saved.excluded.extract_if(.., |(entry, _)| !stays(entry)));
@@ -51,7 +49,13 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     (saved.namesakes).extend(namesakes.iter().map(|it| RawPath::of(&top.join(it))));
     let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
     (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
-    remember_absent(saved, top, patterns, earlier, &is_others);
+    let has_left = |(at, it): &(RawPath, _)| lasting_identity(&at.path()).as_ref() != Some(it);
+    saved.absent.extend(earlier.into_iter().filter(has_left));
+    saved.absent.retain(|(at, _)| {
+        let at = at.path();
+        !at.starts_with(top) || is_own(&at) || is_others(&at)
+    });
+    limit_absent(saved);
     let named = patterns
         .iter()
         .map(|it| top.join(it.trim_start_matches(['!', '/'])));
@@ -68,51 +72,34 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     saved.parents.extend(present);
 }
 
-/// Keeps those of the `earlier` entries of `top` that are gone, while one of its `patterns` names
-/// them. An entry stays too if it `is_others`, which means that a related share excludes it.
-fn remember_absent(
-    saved: &mut Contents,
-    top: &Path,
-    patterns: &[String],
-    earlier: Vec<(RawPath, Vec<u8>)>,
-    is_others: &dyn Fn(&Path) -> bool,
-) {
-    let Ok(is_named) = exact_excluder(top, patterns) else {
-        return;
-    };
-    let absent = &mut saved.absent;
-    absent.extend(earlier.into_iter().filter(|(at, _)| {
-        let at = at.path();
-        is_named(&at, true) && at.symlink_metadata().is_err()
-    }));
-    let is_own = |at: &RawPath| is_named(&at.path(), true);
-    let mut present = BTreeSet::from_iter(saved.excluded.iter().map(|it| it.1.clone()));
-    if absent.iter().any(|(at, _)| is_own(at)) {
-        present.extend(lifted(top, patterns).unwrap_or_default());
+/// Forgets the entries that have these `tags`.
+pub(super) fn forget(saved: &mut Contents, tags: &[u64]) {
+    let tags = BTreeSet::from_iter(tags);
+    for entries in [&mut saved.excluded, &mut saved.absent] {
+        entries.retain(|(at, identity)| !tags.contains(&tag(&at.path(), identity)));
     }
-    absent.retain(|(at, identity)| match is_own(at) {
-        true => !present.contains(identity),
-        false => !at.path().starts_with(top) || is_others(&at.path()),
-    });
-    absent.drain(..absent.len().saturating_sub(MAX_ABSENT));
 }
 
-/// Returns the identities of the entries of `top` that an exception among `patterns` shares.
-fn lifted(top: &Path, patterns: &[String]) -> Result<Vec<Vec<u8>>, Error> {
-    let exceptions = patterns.iter().filter_map(|it| it.strip_prefix('!'));
-    let exceptions = Vec::from_iter(exceptions.map(str::to_owned));
-    let mut identities = Vec::new();
-    if !exceptions.is_empty() {
-        let (excludes, is_exception) = (excluder(top, patterns)?, excluder(top, &exceptions)?);
-        walk(top, true, |entry, is_directory| {
-            let is_excluded = excludes(entry, is_directory);
-            if !is_excluded && is_exception(entry, is_directory) {
-                identities.extend(lasting_identity(entry));
-            }
-            is_excluded
-        })?;
+/// Returns a short name for a remembered entry, because a request has no room for many paths.
+pub(super) fn tag(at: &Path, identity: &[u8]) -> u64 {
+    let hash = HashKind::Blake3.digest(&[at.as_os_str().as_encoded_bytes(), identity].concat());
+    u64::from_be_bytes(std::array::from_fn(|index| hash[index]))
+}
+
+/// Forgets the oldest absent entries, first those of wildcards: temporary files come and go.
+fn limit_absent(saved: &mut Contents) {
+    if let excess @ 1.. = saved.absent.len().saturating_sub(MAX_ABSENT) {
+        let is_named = name_matcher(saved);
+        (saved.absent).sort_by_cached_key(|(at, _)| is_named(&at.path()));
+        saved.absent.drain(..excess);
     }
-    Ok(identities)
+}
+
+/// Returns a test for whether a saved pattern without a wildcard matches an entry.
+pub(super) fn name_matcher(saved: &Contents) -> impl Fn(&Path) -> bool + use<> {
+    let all = saved.excludes.iter();
+    let all = Vec::from_iter(all.flat_map(|(folder, it)| exact_excluder(&folder.path(), it)));
+    move |entry| all.iter().any(|matches| matches(entry, true))
 }
 
 /// Returns the path at which the folder `top` was last shared with patterns.
