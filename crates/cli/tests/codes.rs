@@ -36,6 +36,16 @@ fn one_code_is_for_all_that_is_shared_together_and_for_one_person() {
 }
 
 #[test]
+fn a_publisher_is_followed_by_a_code() {
+    let (here, there) = (Home::new(), Home::new());
+    here.file("course/sheet", 10);
+    let (_sharer, shared, address) = share(&here, &["--publish", "course"]);
+    let follow = ["follow", "--json", field(&shared, "code"), "teacher"];
+    let followed = run(&there, &address, &follow).fine().json();
+    assert!(address.ends_with(field(&followed, "peer")), "{followed}");
+}
+
+#[test]
 fn a_changed_name_is_reported() {
     let (here, there) = (Home::new(), Home::new());
     let content = here.file("red\x1b[31m", 10);

@@ -266,6 +266,31 @@ fn an_update_that_meets_a_full_disk_changes_nothing_and_resumes() {
     assert!(!pupil.has("small/.peerglass-update"));
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn an_update_removes_nothing_while_the_bin_has_no_room() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let small = pupil.path("small");
+    let Some(_mounted) = Small::mount(&small, 256) else {
+        return test_support::skip(WHY);
+    };
+    teacher.write("course/sheet", "1");
+    teacher.write("course/old", "22");
+    let (sharer, shared) = teacher.share(&["course"]);
+    pupil.fetch(&shared, "small/course");
+    sharer.interrupt().fine();
+    fs::remove_file(teacher.path("course/old")).unwrap();
+    let (_sharer, shared) = teacher.share(&["course"]);
+    fs::write(small.join("fill"), [1; 256 << 10]).unwrap_err();
+    let command = get(&shared, &["--update", "-o", "small/course"]);
+    pupil.run(&command).fails(1, &["space", "peerglass-bin"]);
+    assert!(pupil.has("small/course/old"));
+    fs::remove_file(small.join("fill")).unwrap();
+    pupil.out(&command);
+    assert!(!pupil.has("small/course/old"));
+}
+
 #[test]
 fn files_are_excluded_listed_and_chosen_in_any_normal_form() {
     let (teacher, pupil) = (Home::new(), Home::new());
