@@ -157,18 +157,23 @@ impl Tree {
         let (Some(Kind::File { pieces, .. }), Ok(file)) = (kind, open_for_reading(path)) else {
             return false;
         };
+        let Ok(length) = file.metadata().map(|found| found.len()) else {
+            return false;
+        };
         let mut data = Vec::new();
         let mut offset = 0;
         for Piece { cid, size } in &**pieces {
-            if *size > MAX_BLOCK as u64
-                || read_exact_at(&file, &mut data, *size as usize, offset).is_err()
-                || verify(cid, &data).is_err() && data.iter().any(|byte| *byte != 0)
+            // No directory states the size of a root that is one raw block.
+            let size = if *cid == self.root { length } else { *size };
+            if size > MAX_BLOCK as u64
+                || read_exact_at(&file, &mut data, size as usize, offset).is_err()
+                || data.iter().any(|byte| *byte != 0) && verify(cid, &data).is_err()
             {
                 return false;
             }
             offset += size;
         }
-        file.metadata().is_ok_and(|found| found.len() == offset)
+        length == offset
     }
 
     /// Returns the hash function of the files' blocks.

@@ -70,7 +70,7 @@ const ALLOWED: &[(&str, usize, &str)] = &[
     (
         "store/src/download/guard.rs",
         6,
-        "what the guard has found to be the sender's, and an abandoned single file",
+        "what the guard has found to be the sender's",
     ),
     (
         "store/src/download/install.rs",

@@ -2,8 +2,8 @@
 //!
 //! The `.part` of a directory looks like any folder, and users work in it while they wait. So a
 //! file there goes to the bin before it is removed or written over, unless all its bytes are known
-//! to be the sender's. The `.part` of a single file is saved before it is written over, but goes with
-//! its download. The hidden staging directory of an update needs no such care.
+//! to be the sender's. The same holds for the `.part` of a single file. The hidden staging directory of
+//! an update needs no such care.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
@@ -17,7 +17,7 @@ use crate::disk::Root;
 use crate::displace::{Bin, Operation, Rescue, Step, displace};
 use crate::error::IoContext;
 use crate::own::is_staged;
-use crate::paths::{exists, is_directory, leaves};
+use crate::paths::{exists, is_directory, leaves, under};
 use crate::platform::{flush_path, holds_data};
 use crate::tree::{Tree, Walk};
 use crate::{Cid, DiskStore, StorageError};
@@ -72,17 +72,14 @@ impl Guard {
     /// Prepares to resume the file at `path`, which is about to get this `size`.
     pub(super) fn resume(&self, path: &Path, size: u64) -> io::Result<()> {
         let found = path.symlink_metadata()?;
-        let is_single = path == self.part;
-        // Without the first blocks of its file, an earlier download could not explain any byte.
-        let explains = |it: &Tree, at| it.explains(at, path) || is_single && it.get(at).is_none();
-        let is_earlier = |subpath| self.earlier.iter().any(|it| explains(it, subpath));
+        let is_earlier = |subpath| self.earlier.iter().any(|it| it.explains(subpath, path));
         if self.guarded(path).is_none_or(is_earlier) {
             lock(&self.cleared).insert(path.to_owned());
             return Ok(());
         }
         lock(&self.cleared).remove(path);
         // Other programs leave the start of a single file.
-        let is_start = is_single && found.len() < size;
+        let is_start = path == self.part && found.len() < size;
         match found.len() != size && !is_start && holds_data(path, &found) {
             true => self.preserve(path),
             false => Ok(()),
@@ -95,11 +92,7 @@ impl Guard {
         // The lock makes the other writers of the file wait for the copy.
         let mut cleared = lock(&self.cleared);
         if let Some(subpath) = self.guarded(path).filter(|_| !cleared.contains(path)) {
-            let name = match path == self.part {
-                true => self.out.file_name().unwrap_or_default().as_ref(),
-                false => subpath,
-            };
-            let slot = lock(&self.rescue).slot(name)?;
+            let slot = self.slot(subpath)?;
             let copied = fs::copy(path, &slot).and_then(|_| flush_path(&slot));
             copied.inspect_err(|_| drop(fs::remove_file(&slot)))?;
             cleared.insert(path.to_owned());
@@ -113,7 +106,7 @@ impl Guard {
             return Ok(());
         }
         for (file, found) in leaves(path)? {
-            if let Some(subpath) = self.guarded(&file).filter(|_| file != self.part)
+            if let Some(subpath) = self.guarded(&file)
                 && (found.is_symlink() || found.is_file() && holds_data(&file, &found))
                 && !self.trees().any(|tree| tree.explains(subpath, &file))
             {
@@ -134,7 +127,7 @@ impl Guard {
         let all = leaves(&self.part).doing("list", &self.part)?;
         for (link, _) in all.iter().filter(|(_, found)| found.is_symlink()) {
             let mut trees = self.earlier.iter().chain([&*own]);
-            let removed = match self.guarded(link).filter(|_| *link != self.part) {
+            let removed = match self.guarded(link) {
                 Some(at) if !trees.any(|tree| tree.explains(at, link)) => self.move_to_bin(at),
                 _ => fs::remove_file(link),
             };
@@ -144,8 +137,13 @@ impl Guard {
     }
 
     fn move_to_bin(&self, subpath: &Path) -> io::Result<()> {
-        let slot = lock(&self.rescue).slot(subpath)?;
-        displace(&self.part.join(subpath), &slot, None)
+        displace(&under(&self.part, subpath), &self.slot(subpath)?, None)
+    }
+
+    /// Returns an unused place in the bin. A single file gets its final name there.
+    fn slot(&self, subpath: &Path) -> io::Result<PathBuf> {
+        let name = self.out.file_name().filter(|_| subpath.parent().is_none());
+        lock(&self.rescue).slot(name.map_or(subpath, Path::new))
     }
 
     /// Returns the path below the `.part` of a file that a user may have written.

@@ -341,7 +341,12 @@ impl Download {
             return Some(node.clone());
         }
         let block = state.plan.find(cid)?;
-        let extent = state.plan.extent(block)?;
+        let Some(extent) = state.plan.extent(block) else {
+            // The root of a file is committed at once.
+            let is_stored = block == 0 && state.plan.is_indexed(block);
+            drop(state);
+            return is_stored.then(|| self.store.read(cid).ok())?;
+        };
         let file = state.output.file(extent.file).ok()??;
         drop(state);
         read_extent(&file, extent, cid)

@@ -175,6 +175,10 @@ impl Download {
         if number == 0 {
             let only = self.scope.only.as_ref();
             state.progress.total = only.map_or_else(|| node.total(), |only| only.bytes);
+            // After a kill, only the stored root tells the sender's bytes in a file from edits.
+            if matches!(node, Node::File { .. }) {
+                state.uncommitted = COMMIT_BYTES;
+            }
         }
         self.queue_index_entry(state, number, extent, block)?;
         Ok(writes)

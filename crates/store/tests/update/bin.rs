@@ -292,18 +292,28 @@ fn work_in_an_unfinished_download_goes_to_the_bin_and_the_senders_files_do_not()
 
 #[test]
 fn an_edit_in_the_unfinished_download_of_one_file_goes_to_the_bin() {
-    let cases = [("NOTES", true), ("notes and more", true), ("not", false)];
-    for (content, is_edit) in cases {
+    let cases = [
+        ("NOTES", true, true),
+        ("NOTES", false, true),
+        ("notes and more", true, true),
+        ("not", true, false),
+        ("notes", false, false),
+    ];
+    for (content, resumes, is_edit) in cases {
         let term = Term::new();
         fs::remove_dir(term.sender()).unwrap();
         fs::write(term.sender(), "notes").unwrap();
         let root = term.publish();
-        let download = Download::begin(&term.world.store, root, &term.out, false, 0).unwrap();
-        download.fill(&term.world.source).unwrap();
-        drop(download);
+        let begin = || Download::begin(&term.world.store, root, &term.out, false, 0).unwrap();
+        begin().fill(&term.world.source).unwrap();
         fs::write(term.world.part(), content).unwrap();
-        term.download(root);
-        assert_eq!(fs::read(&term.out).unwrap(), b"notes");
+        if resumes {
+            term.download(root);
+            assert_eq!(fs::read(&term.out).unwrap(), b"notes");
+        } else {
+            begin().abandon().unwrap();
+        }
+        assert!(!term.world.part().exists());
         let saved = term
             .bin()
             .join("part-1")
