@@ -94,3 +94,51 @@ def test_exactly_the_public_files_are_shared_after_any_moves(seed: int, tmp_path
             shared = {course.top / it.path for it in anna.contents(share.ticket)}
             assert {it for it in shared if it.is_file()} == set(course.files(PUBLIC)), week
             course.spend_week()
+
+
+@pytest.mark.parametrize("seed", seeds(range(sized(2, 100))))
+def test_a_file_that_moves_between_shares_is_shared_only_once_it_is_lifted(
+    seed: int, tmp_path: Path
+) -> None:
+    rng, names = Random(seed), (f"n{it}x" for it in range(10**6))
+    tops = [tmp_path / "home" / it for it in "abc"]
+    lifted: dict[str, Path] = {}
+
+    def files_of(top: Path) -> dict[Path, str]:
+        return {it: it.read_text() for it in sorted(top.rglob("*")) if it.is_file()}
+
+    with local(str(tmp_path / "anna")) as anna:
+
+        def check(top: Path, patterns: list[str]) -> None:
+            listing = anna.contents(anna.share(top, exclude=patterns).ticket)
+            shared = {top / it.path for it in listing}
+            for file, text in files_of(top).items():
+                # Either result is right for a file that has moved since it was lifted.
+                if lifted.get(text, file) == file:
+                    assert (file in shared) == (text == PUBLIC or text in lifted), file
+
+        for top in tops:
+            secrets = [top / next(names), top / next(names) / next(names)]
+            for secret in secrets:
+                secret.parent.mkdir(parents=True, exist_ok=True)
+                secret.write_text(secret.name)
+                secret.with_name(next(names)).write_text(PUBLIC)
+            check(top, [secrets[0].name, f"/{secrets[1].relative_to(top)}"])
+        for _ in range(25):
+            top = rng.choice(tops)
+            entries = sorted(tops[0].parent.glob("*/**/*"))
+            entry = rng.choice(entries)
+            folder = rng.choice([*tops, *filter(Path.is_dir, entries)])
+            secrets = [it for it, text in files_of(top).items() if text not in (PUBLIC, *lifted)]
+            match rng.choice(["move", "move", "move", "share", "share", "lift"]):
+                case "move" if not folder.is_relative_to(entry):
+                    moved = entry.rename(folder / rng.choice([entry.name, next(names)]))
+                    for text in files_of(moved).values() if moved.is_dir() else [moved.read_text()]:
+                        if text in lifted:
+                            lifted[text] = Path()
+                case "lift" if secrets:
+                    secret = rng.choice(secrets)
+                    lifted[secret.read_text()] = secret
+                    check(top, [f"!/{secret.relative_to(top)}"])
+                case _:
+                    check(top, [])

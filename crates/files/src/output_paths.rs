@@ -1,9 +1,9 @@
 //! Output paths, which need not exist yet.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use peerglass_store::internal::is_system_entry;
+use peerglass_store::internal::{is_system_entry, under};
 
 use crate::error::{Code, Error, While};
 use crate::text::name;
@@ -25,6 +25,17 @@ pub(crate) fn is_same_path(one: &Path, other: &Path) -> bool {
         path.canonicalize().ok().or_else(beside)
     };
     one == other || location(one).is_some_and(|one| Some(one) == location(other))
+}
+
+/// Makes `path` absolute, and resolves it up to its last `..`. A path that is stored would otherwise
+/// break when the working directory is renamed.
+pub(crate) fn absolute(path: &Path) -> io::Result<PathBuf> {
+    let path = std::path::absolute(path)?;
+    let direct = || {
+        let up = path.ancestors().find(|it| it.ends_with(".."))?;
+        Some(under(&up.canonicalize().ok()?, path.strip_prefix(up).ok()?))
+    };
+    Ok(direct().unwrap_or(path))
 }
 
 /// Returns whether `out` is a directory or ends with a separator.

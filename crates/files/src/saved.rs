@@ -44,12 +44,15 @@ pub(crate) struct Contents {
     /// The entries that those patterns have excluded, with what identifies each after a move.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) excluded: Vec<(RawPath, Vec<u8>)>,
-    /// The same for those that have left their share, and may come back. Oldest first.
+    /// The same for those that have left their paths, and may turn up again. Oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) absent: Vec<(RawPath, Vec<u8>)>,
     /// The same for the folders above those entries, and for those that the patterns name.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) parents: Vec<(RawPath, Vec<u8>)>,
+    /// The identities of such entries, each with that of a folder that shares it. Oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) lifted: Vec<(Vec<u8>, Vec<u8>)>,
     /// For each share, its folder joined with each shared name that resembles an excluded one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) namesakes: Vec<RawPath>,
@@ -83,6 +86,11 @@ pub(crate) struct SavedLimit {
 }
 
 impl Contents {
+    /// Returns the paths and identities of all entries that are known to have been excluded.
+    pub(crate) fn remembered(&self) -> impl Iterator<Item = &(RawPath, Vec<u8>)> {
+        self.excluded.iter().chain(&self.absent)
+    }
+
     /// Returns whether the share of `root` survives a restart of its daemon.
     pub(crate) fn is_persistent(&self, root: &Cid) -> bool {
         self.shares.contains_key(&root.to_string())

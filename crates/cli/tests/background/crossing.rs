@@ -11,7 +11,7 @@ fn bytes(teacher: &Home, arguments: &[&str]) -> u64 {
     shared["bytes"].as_u64().unwrap()
 }
 
-/// Copies a folder with its times.
+/// Copies an entry with its times.
 pub(super) fn copy(teacher: &Home, from: &str, to: &str) {
     let paths = [from, to].map(|it| teacher.path(it));
     let copied = Command::new("cp").arg("-pR").args(paths).status();
@@ -62,6 +62,79 @@ fn an_entry_can_be_lifted_at_its_first_share_in_another_folder() {
     assert_eq!(shared.json()["bytes"], 3);
     assert!(!shared.err.contains("has no effect"), "{shared:?}");
     assert_eq!(bytes(&teacher, &["term"]), 3);
+}
+
+#[test]
+fn a_share_keeps_an_exclusion_that_another_share_has_lifted() {
+    for (other, place) in [
+        ("term/course/staff", "term/course/staff/exam"),
+        ("term", "term/course/quiz"),
+        ("unrelated", "unrelated/exam"),
+    ] {
+        let teacher = Home::new();
+        let _daemon = node(&teacher, &[]);
+        teacher.write("term/course/exam", "secret");
+        for file in ["term/course/staff/empty", "unrelated/empty"] {
+            teacher.write(file, "");
+        }
+        bytes(&teacher, &["term/course", "--exclude=/exam"]);
+        rename(teacher.path("term/course/exam"), teacher.path(place)).unwrap();
+        assert_eq!(bytes(&teacher, &[other, "--exclude=!*"]), 6);
+        rename(teacher.path(place), teacher.path("term/course/test")).unwrap();
+        assert_eq!(bytes(&teacher, &["term/course"]), 0, "{other}");
+    }
+}
+
+#[test]
+fn a_file_that_was_saved_anew_stays_excluded_when_its_folder_leaves_the_share() {
+    for (shared, exception) in [("other", "!/week/exam"), ("other/week", "!/exam")] {
+        let teacher = Home::new();
+        let _daemon = node(&teacher, &[]);
+        let save = |path: &str| {
+            teacher.write("saved", "22");
+            rename(teacher.path("saved"), teacher.path(path)).unwrap();
+        };
+        teacher.write("course/week/exam", "secret");
+        teacher.write("course/week/sheet", "1");
+        bytes(&teacher, &["course", "--exclude=exam"]);
+        save("course/week/exam");
+        create_dir(teacher.path("other")).unwrap();
+        move_all(&teacher, &["week"], "course", "other");
+        bytes(&teacher, &["course"]);
+        assert_eq!(bytes(&teacher, &[shared]), 1);
+        assert_eq!(bytes(&teacher, &[shared, "--exclude", exception]), 3);
+        save("other/week/exam");
+        assert_eq!(bytes(&teacher, &[shared]), 3);
+    }
+}
+
+#[test]
+fn an_entry_that_has_left_its_share_is_shared_by_name_with_a_warning() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/key/a", "1");
+    teacher.write("course/exam", "1");
+    bytes(&teacher, &["course", "--exclude=/key/", "--exclude=/exam"]);
+    create_dir(teacher.path("other")).unwrap();
+    move_all(&teacher, &["key", "exam"], "course", "other");
+    for path in ["other/key", "other/exam"] {
+        let shared = share(&teacher, &[path]).fine();
+        assert_eq!(shared.json()["bytes"], 1);
+        assert!(shared.err.contains("you have named it"), "{shared:?}");
+    }
+    assert_eq!(bytes(&teacher, &["other"]), 0);
+}
+
+#[test]
+fn a_copy_inside_a_folder_that_has_wholly_changed_gets_its_patterns() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/exam", "secret");
+    bytes(&teacher, &["course", "--exclude=/exam"]);
+    create_dir(teacher.path("course/2026")).unwrap();
+    copy(&teacher, "course/exam", "course/2026");
+    teacher.write("course/exam", "next year's");
+    assert_eq!(bytes(&teacher, &["course"]), 0);
 }
 
 #[test]
@@ -139,11 +212,14 @@ fn a_copy_of_a_folder_that_still_exists_is_shared_with_a_warning() {
     teacher.write("term/course/exam", "22");
     bytes(&teacher, &["term/course", "--exclude=/exam"]);
     copy(&teacher, "term/course", "term/staff");
+    teacher.write("other/a.tmp", "1");
+    bytes(&teacher, &["other", "--exclude=*.tmp"]);
+    copy(&teacher, "term/course/.", "other");
     let cases = [
         ("term", 4, Some("(staff/exam)")),
-        ("term/staff", 3, Some("(exam)")),
-        ("term/staff", 3, None),
         ("term", 4, None),
+        ("other", 3, Some("(exam)")),
+        ("other", 3, None),
     ];
     for (path, bytes, names) in cases {
         let shared = share(&teacher, &[path]).fine();

@@ -16,6 +16,24 @@ pub(super) fn update(teacher: &Home, pupil: &Home, copy: &str) -> Ended {
 }
 
 #[test]
+fn a_share_does_not_depend_on_the_folder_from_which_its_path_led_up() {
+    for path in ["..", "../../course"] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        let _daemon = node(&teacher, &[]);
+        let content = teacher.file("course/sheet", 20_000);
+        fs::create_dir(teacher.path("course/week")).unwrap();
+        let path = format!("course/week/{path}");
+        let shared = share(&teacher, &[&path]).fine().json();
+        assert!(field(&shared, "path").ends_with(&path));
+        rename(teacher.path("course/week"), teacher.path("first")).unwrap();
+        pupil.fetch(&shared, "course");
+        assert!(pupil.read("course/sheet") == content);
+        fs::remove_dir_all(teacher.path("course")).unwrap();
+        teacher.run(&["unshare", "first/../course"]).fine();
+    }
+}
+
+#[test]
 fn a_moved_copy_keeps_its_record_and_its_bin() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);

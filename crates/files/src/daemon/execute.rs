@@ -153,7 +153,7 @@ impl Service {
             Some(code) => Some((parse_code(code)?, self.permanent_shares(&path).await?)),
             None => None,
         };
-        let (share, ticket) = import_share(self, &path, request, reporter, |_| {}).await?;
+        let (share, ticket) = import_share(self, request, reporter, |_| {}).await?;
         let node = self.node.clone();
         let root = ticket.cid;
         self.update(|table| match &once {

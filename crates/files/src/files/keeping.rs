@@ -17,7 +17,7 @@ use crate::get::{Fetched, Fetcher};
 use crate::hint::Hint;
 use crate::kept::{KeepRequest, Kept};
 use crate::options::get::GetOptions;
-use crate::output_paths::is_folder;
+use crate::output_paths::{absolute, is_folder};
 use crate::patterns::{Patterns, has_wildcard};
 use crate::raw_path::RawPath;
 use crate::report::Emit;
@@ -240,7 +240,7 @@ impl Files {
             _ => storable_name(root_name),
         };
         let own_name = Path::new(&own_name);
-        let target = std::path::absolute(out.unwrap_or(own_name));
+        let target = absolute(out.unwrap_or(own_name));
         let target = target.blaming_input(|| "use the target path".to_owned())?;
         // Drop a trailing slash, so that the path equals that of the store's entry.
         let target = PathBuf::from_iter(target.components());

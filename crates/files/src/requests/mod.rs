@@ -109,9 +109,9 @@ pub(crate) struct ShareRequest {
     /// The shared folders above and below the path, whose patterns apply too.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) inherited: Vec<(RawPath, Vec<String>)>,
-    /// The tags of the excluded entries that have moved, and need no longer be sought.
+    /// The identities of the entries that were excluded elsewhere, and go along here.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) taken_over: Vec<u64>,
+    pub(crate) lifted: Vec<Vec<u8>>,
     pub(crate) permissions: bool,
     pub(crate) times: bool,
     /// The expected size, for progress.

@@ -99,11 +99,7 @@ impl Sampled {
 
     /// Returns the subpaths of the entries that were excluded.
     fn excluded(&self, saved: &Contents) -> impl Iterator<Item = PathBuf> {
-        let all = saved
-            .excluded
-            .iter()
-            .chain(&saved.absent)
-            .map(|(at, _)| at.path());
+        let all = saved.remembered().map(|(at, _)| at.path());
         all.filter_map(|at| Some(at.strip_prefix(&self.path).ok()?.to_owned()))
     }
 }
@@ -130,23 +126,22 @@ fn sampled_folders(saved: &Contents) -> Vec<Sampled> {
 
 /// Returns the original of `folder` if that is gone, unless `folder` has been shared since.
 pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> {
-    let is_former = |it: &Sampled| it.is_gone() && !is_inside(folder, &it.path, saved);
-    is_new(folder, saved).then(|| Some(originals(folder, saved).find(is_former)?.path))?
-}
-
-/// Returns whether no patterns were ever saved for `folder`.
-pub(super) fn is_new(folder: &Path, saved: &Contents) -> bool {
-    match lasting_identity(folder) {
+    let is_new = match lasting_identity(folder) {
         Some(identity) => saved.identities.iter().all(|it| it.1 != identity),
         None => saved.excludes.iter().all(|it| it.0.path() != folder),
-    }
+    };
+    let is_former = |it: &Sampled| it.is_gone() && !has_moved_down(folder, it, saved);
+    is_new.then(|| Some(originals(folder, saved).find(is_former)?.path))?
 }
 
-/// Returns whether `folder` is inside the one that was shared at `original`, whose entries have then
-/// only moved into a subfolder.
-fn is_inside(folder: &Path, original: &Path, saved: &Contents) -> bool {
+/// Returns whether entries of `original` have only moved into its subfolder `folder`. Its own
+/// patterns then follow them.
+fn has_moved_down(folder: &Path, original: &Sampled, saved: &Contents) -> bool {
     let above = Vec::from_iter(folder.ancestors().skip(1).filter_map(lasting_identity));
-    (saved.identities.iter()).any(|(at, it, _)| at.path() == original && above.contains(it))
+    let entries = original.excluded(saved);
+    let mut entries = entries.filter_map(|it| lasting_identity(&folder.join(it)));
+    (saved.identities.iter()).any(|(at, it, _)| at.path() == original.path && above.contains(it))
+        && entries.any(|entry| saved.remembered().any(|(_, it)| *it == entry))
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 use peerglass_core::internal::escape::word;
 
+use super::excludes::NAMED;
 use crate::left_out::LeftOut;
+use crate::output_paths::absolute;
 use crate::patterns::literal;
 use crate::report::Reporter;
 use crate::text::{name, name_some};
@@ -14,6 +16,7 @@ use crate::text::{name, name_some};
 #[derive(Default)]
 pub(super) struct Escapes {
     /// The old paths of the files that have left their wildcard by a rename, by their new paths.
+    /// The empty path is the shared entry itself.
     pub(super) renamed: BTreeMap<PathBuf, PathBuf>,
     /// The copies of excluded entries, by the folder that has the originals.
     pub(super) copies: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
@@ -25,6 +28,11 @@ impl Escapes {
     /// Warns of them after the share of `path`, which could not read what it has `left_out`.
     pub(super) fn warn(&self, path: &Path, left_out: &[LeftOut], reporter: &Reporter) {
         for (new, old) in &self.renamed {
+            if new.as_os_str().is_empty() {
+                let (path, old) = (name(path), name(old));
+                reporter.warn(format_args!("{path} was excluded as {old}, {NAMED}"));
+                continue;
+            }
             reporter.warn(format_args!(
                 "the excluded {} is now {}, which no pattern matches: if it is still private, \
                  share {} again with --exclude {}",
@@ -43,7 +51,7 @@ impl Escapes {
                 list(&Vec::from_iter(copies))
             ));
         }
-        let top = std::path::absolute(path).unwrap_or_default();
+        let top = absolute(path).unwrap_or_default();
         let unread = Vec::from_iter(left_out.iter().filter(|it| !it.is_hidden));
         let is_unread = |entry: &Path| unread.iter().any(|it| entry.starts_with(&it.path));
         let lost = Vec::from_iter(self.lost.iter().filter(|it| !is_unread(&top.join(it))));

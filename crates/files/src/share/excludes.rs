@@ -11,9 +11,9 @@ use peerglass_store::internal::lasting_identity;
 use super::copied::{former_folder, missing_namesake, originals, remember_times};
 use super::listing::Omitted;
 use super::mistakes::{self, warn_of_unused_exceptions};
-use super::moved::{earlier_path, following_moves};
-use super::remembered::{forget, remember, tag};
-use super::sightings::{Moved, Sightings};
+use super::moved::following_moves;
+use super::remembered::{remember, remember_lifted};
+use super::sightings::Sightings;
 use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::options::share::ShareOptions;
@@ -75,7 +75,8 @@ impl Excludes {
             return Ok(Default::default());
         }
         let saved = self.of(path);
-        let unrepeated = Vec::from_iter(saved.iter().filter(|it| !given.contains(it)).cloned());
+        let mut unrepeated = saved.clone();
+        unrepeated.retain(|it| !given.contains(it) && !given.contains(&format!("!{it}")));
         if excludes_any(&unrepeated) {
             reporter.warn(format_args!(
                 "{} keeps its earlier patterns ({}): --exclude '{INCLUDE_ALL}' drops them",
@@ -181,33 +182,6 @@ impl Excludes {
         Sightings::new(path, &self.0)
     }
 
-    /// Returns the tags of the `moved` entries of `top` that need no longer be sought. One that a
-    /// `related` folder has excluded and still follows is sought until that folder is shared.
-    pub(super) fn taken_over(
-        &self,
-        top: &Path,
-        related: &BTreeSet<PathBuf>,
-        moved: &[Moved],
-    ) -> Result<Vec<u64>, Error> {
-        let matcher = |folder: &Path| {
-            let (now, patterns) = (folder.to_owned(), self.of(folder));
-            let before = excluder(&earlier_path(folder, &self.0), &patterns)?;
-            let after = excluder(folder, &patterns)?;
-            Ok::<_, Error>(move |it: &Moved| {
-                top.join(&it.subpath).starts_with(&now)
-                    && (before(&it.old, it.is_directory) || after(&it.old, it.is_directory))
-            })
-        };
-        let related = related.iter().filter(|_| !moved.is_empty());
-        let others: Vec<_> = related.map(|it| matcher(it)).collect::<Result<_, _>>()?;
-        let is_own = matcher(top)?;
-        let is_taken = |it: &&Moved| {
-            !it.is_decided || is_own(it) || !others.iter().any(|is_theirs| is_theirs(it))
-        };
-        let taken = moved.iter().filter(is_taken);
-        Ok(taken.map(|it| tag(&it.old, &it.identity)).collect())
-    }
-
     /// Returns those `relatives` of `path` that have patterns, with their patterns, unless the
     /// patterns `given` lift them.
     pub(super) fn inherit(
@@ -233,11 +207,10 @@ impl Excludes {
             let effect = match canonical.ancestors().any(|up| excludes(up, up.is_dir())) {
                 true => format!("exclude {path}, {NAMED}"),
                 false if !canonical.is_dir() => continue,
-                false if folder.starts_with(&canonical) => format!(
+                false => format!(
                     "apply to {path} too: share that folder to change them, or add --exclude \
                      '{INCLUDE_ALL}' to share all of {path}"
                 ),
-                false => format!("apply to {path} too: --exclude '{INCLUDE_ALL}' shares all of it"),
             };
             let (shown, listed) = (name(folder), one_line(patterns.join(", ")));
             reporter.warn(format_args!(
@@ -275,7 +248,7 @@ pub(super) fn merge(saved: &[String], given: &[String]) -> Vec<String> {
 /// Records the patterns of `request`, and what its share has `omitted`. It blocks.
 pub(super) fn record(saved: &mut Contents, request: &ShareRequest, omitted: &Omitted) {
     let top = resolved(&request.path.path());
-    forget(saved, &request.taken_over);
+    remember_lifted(saved, &top, &request.lifted);
     for (folder, patterns) in &request.inherited {
         // A copy below `top` is recognised only until its samples change.
         let folder = folder.path();

@@ -110,9 +110,9 @@ pub(super) fn warn_of_unused_exceptions(
         };
         if !has_entry(path, excluder(path, &merge(earlier, given))?, is_back)? {
             reporter.warn(format_args!(
-                "the pattern {exception:?} has no effect on {}: it must match what an earlier \
-                 pattern of this share excludes, and not be inside an excluded folder (lift the \
-                 folder's pattern by repeating it after a `!`, and exclude 'FOLDER/*' instead)",
+                "the pattern {exception:?} has no effect on {}: it must match what one of this \
+                 share's own patterns excludes, and not be inside an excluded folder (for that, \
+                 repeat the folder's pattern after a `!`, and exclude 'FOLDER/*' instead)",
                 name(path)
             ));
         }

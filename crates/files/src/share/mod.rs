@@ -37,15 +37,14 @@ use crate::service::Service;
 use crate::stores::entry::{Entry, cids};
 use crate::tasks::blocking;
 
-/// Hashes `path` and starts serving it. `on_read` receives the bytes read so far.
+/// Hashes the path of `request`, and starts serving it. `on_read` receives the bytes read so far.
 pub(crate) async fn import_share(
     service: &Service,
-    path: &Path,
     request: &ShareRequest,
     reporter: &Reporter,
     on_read: impl Fn(u64) + Send + 'static,
 ) -> Result<(Share, Ticket), Error> {
-    let node = &service.node;
+    let (node, top) = (&service.node, request.path.path());
     let total = request.bytes;
     let meter = reporter.meter(Stage::Reading, total);
     let progress = move |bytes| {
@@ -61,11 +60,7 @@ pub(crate) async fn import_share(
     };
     let options = request.import_options(network);
     let decisions = Arc::new(Mutex::new(Decisions::default()));
-    let (decide, root, noted) = (
-        request.excluder(path)?,
-        request.path.path(),
-        Arc::clone(&decisions),
-    );
+    let (decide, root, noted) = (request.excluder(&top)?, top.clone(), Arc::clone(&decisions));
     let has_patterns = request.has_patterns();
     let excludes = move |entry: &Path, is_directory| {
         let is_excluded = decide(entry, is_directory);
@@ -79,13 +74,12 @@ pub(crate) async fn import_share(
     let store = node.store().clone();
     let before = blocking(move || store.roots().while_doing(sharing)).await?;
     let shared = node
-        .share_as(path, options, request.once.is_some(), excludes, progress)
+        .share_as(&top, options, request.once.is_some(), excludes, progress)
         .await
         .while_doing(sharing)?;
     let introduced = node.introduce_for(shared.ticket.cid, request.swarm);
     introduced.await.while_doing(sharing)?;
     let decisions = std::mem::take(&mut *decisions.lock().unwrap_or_else(PoisonError::into_inner));
-    let top = request.path.path();
     let left_out = |is_chosen: fn(Why) -> bool| {
         let chosen = shared
             .imported
@@ -108,7 +102,7 @@ pub(crate) async fn import_share(
     ]
     .concat();
     let held = withdraw(service, shared.ticket.cid, &top, private, before).await?;
-    let mut share = Share::of(path, &shared, node.store()).while_doing(sharing)?;
+    let mut share = Share::of(&top, &shared, node.store()).while_doing(sharing)?;
     let mut listing = decisions.into_listing(&top, &held);
     if let Err(why) = saved {
         match has_patterns && top.is_dir() {

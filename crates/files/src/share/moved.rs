@@ -12,7 +12,7 @@ use peerglass_store::internal::lasting_identity;
 
 use super::copied::former_folder;
 use super::names::Name;
-use super::remembered::{relocate_entries, renamed_from};
+use super::remembered::{lifted_by, relocate_entries, renamed_from};
 use super::walk::walk;
 use crate::error::Error;
 use crate::patterns::{exact_excluder, excluder, literal};
@@ -26,8 +26,14 @@ pub(super) fn following_moves(
     patterns: &[String],
     saved: &Contents,
 ) -> Result<(Vec<String>, Vec<PathBuf>), Error> {
-    let (former, mut saved) = (earlier_path(folder, saved), saved.clone());
-    relocate_entries(&mut saved, &former, folder);
+    let lifted = BTreeSet::from_iter(lifted_by(folder, saved));
+    let mut saved = saved.clone();
+    if let Some(former) = renamed_from(folder, &saved).or_else(|| former_folder(folder, &saved)) {
+        relocate_entries(&mut saved, &former, folder);
+    }
+    for entries in [&mut saved.excluded, &mut saved.absent] {
+        entries.retain(|(_, identity)| !lifted.contains(identity));
+    }
     let mut search = Search::new(folder, patterns, &saved)?;
     if search.seeks_files() || !search.parents.is_empty() {
         walk(folder, true, |entry, is_directory| {
@@ -37,12 +43,6 @@ pub(super) fn following_moves(
     let subpath = |it: &PathBuf| it.strip_prefix(folder).unwrap_or(it).to_owned();
     let lost = search.lost().iter().map(subpath).collect();
     Ok((search.extend(folder, patterns)?, lost))
-}
-
-/// Returns the path below which the excluded entries of `folder` are remembered.
-pub(super) fn earlier_path(folder: &Path, saved: &Contents) -> PathBuf {
-    let former = renamed_from(folder, saved).or_else(|| former_folder(folder, saved));
-    former.unwrap_or_else(|| folder.to_owned())
 }
 
 /// Returns whether an entry stays excluded after a move from `old` to `new`. `is_named` tells whether

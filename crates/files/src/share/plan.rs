@@ -191,6 +191,9 @@ impl Plan {
             };
             let mut share: Share = serde_json::from_value(share).while_doing(super::sharing)?;
             (share.code, share.link) = (code.clone(), link.clone());
+            // The name of the share comes from the path as it was given.
+            let given = std::path::absolute(&planned.path).while_doing(super::sharing)?;
+            share.path = given.display().to_string();
             self.report(&mut share, planned, &dir.reporter);
             on_step(Step::Shared(&share))?;
             shares.push(share);
@@ -247,11 +250,10 @@ impl Plan {
         let import_all = async {
             let mut all = Vec::new();
             for (planned, name) in self.paths.iter().zip(names) {
-                let Planned { path, request, .. } = planned;
+                let request = &planned.request;
                 let (read, before) = (Arc::clone(&read), read.load(Ordering::Relaxed));
                 let on_read = move |bytes| read.store(before + bytes, Ordering::Relaxed);
-                let (mut share, ticket) =
-                    import_share(service, path, request, reporter, on_read).await?;
+                let (mut share, ticket) = import_share(service, request, reporter, on_read).await?;
                 (share.path, share.code) = (name.display().to_string(), Some(code.to_string()));
                 share.link.clone_from(&link);
                 self.report(&mut share, planned, reporter);

@@ -4,17 +4,17 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use peerglass_store::HashKind;
 use peerglass_store::internal::{lasting_identity, under};
 
+use super::copied::former_folder;
 use super::listing::Omitted;
 use crate::patterns::{exact_excluder, excluder};
 use crate::raw_path::RawPath;
 use crate::saved::Contents;
 use crate::stores::overlap;
 
-/// The maximum number of absent entries, over all folders.
-const MAX_ABSENT: usize = 1000;
+/// The maximum number of absent entries, and that of lifted ones, over all folders.
+pub(super) const MAX_ENTRIES: usize = 1000;
 
 /// Records what identifies the entries that the share of `top` has excluded, and their folders.
 /// What it knew of the entries below the folders that it could not read stays.
@@ -26,6 +26,8 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     } = omitted;
     if let Some(former) = renamed_from(top, saved) {
         relocate_entries(saved, &former, top);
+    } else if let Some(former) = former_folder(top, saved) {
+        forget_moved(saved, &former, top);
     }
     let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(it)));
     // A share above or below may still exclude what this one includes.
@@ -48,18 +50,22 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     (saved.namesakes).retain(|it| it.path().parent() != Some(top));
     (saved.namesakes).extend(namesakes.iter().map(|it| RawPath::of(&top.join(it))));
     let identified = |entry: &Path| Some((RawPath::of(entry), lasting_identity(entry)?));
-    (saved.excluded).extend(new.iter().map(PathBuf::as_path).filter_map(identified));
+    let identities = Vec::from_iter(new.iter().map(PathBuf::as_path).filter_map(identified));
+    let mut present = BTreeSet::from_iter(identities.iter().map(|it| it.1.clone()));
+    saved.excluded.extend(identities);
+    saved.lifted.retain(|(entry, _)| !present.contains(entry));
+    present.extend(lifted_by(top, saved).cloned());
     let has_left = |(at, it): &(RawPath, _)| lasting_identity(&at.path()).as_ref() != Some(it);
     saved.absent.extend(earlier.into_iter().filter(has_left));
-    saved.absent.retain(|(at, _)| {
-        let at = at.path();
-        !at.starts_with(top) || is_own(&at) || is_others(&at)
+    saved.absent.retain(|(at, identity)| match at.path() {
+        at if is_own(&at) => !present.contains(identity),
+        at => !at.starts_with(top) || is_others(&at),
     });
     limit_absent(saved);
     let named = patterns
         .iter()
         .map(|it| top.join(it.trim_start_matches(['!', '/'])));
-    let paths = Vec::from_iter(saved.excluded.iter().map(|it| it.0.path()).chain(named));
+    let paths = Vec::from_iter(saved.remembered().map(|it| it.0.path()).chain(named));
     let mut parents = BTreeSet::from_iter(paths.iter().flat_map(|it| it.ancestors().skip(1)));
     parents.retain(|it| it.starts_with(top));
     let present = Vec::from_iter(parents.iter().copied().filter_map(identified));
@@ -72,23 +78,39 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     saved.parents.extend(present);
 }
 
-/// Forgets the entries that have these `tags`.
-pub(super) fn forget(saved: &mut Contents, tags: &[u64]) {
-    let tags = BTreeSet::from_iter(tags);
-    for entries in [&mut saved.excluded, &mut saved.absent] {
-        entries.retain(|(at, identity)| !tags.contains(&tag(&at.path(), identity)));
+/// Records that `top` shares the entries with these `identities`, although they were excluded.
+pub(super) fn remember_lifted(saved: &mut Contents, top: &Path, identities: &[Vec<u8>]) {
+    let lifted = &mut saved.lifted;
+    if let Some(folder) = lasting_identity(top) {
+        lifted.extend(identities.iter().map(|it| (it.clone(), folder.clone())));
+        lifted.drain(..lifted.len().saturating_sub(MAX_ENTRIES));
     }
 }
 
-/// Returns a short name for a remembered entry, because a request has no room for many paths.
-pub(super) fn tag(at: &Path, identity: &[u8]) -> u64 {
-    let hash = HashKind::Blake3.digest(&[at.as_os_str().as_encoded_bytes(), identity].concat());
-    u64::from_be_bytes(std::array::from_fn(|index| hash[index]))
+/// Returns the identities of the once excluded entries that `folder` shares.
+pub(super) fn lifted_by<'a>(
+    folder: &Path,
+    saved: &'a Contents,
+) -> impl Iterator<Item = &'a Vec<u8>> + use<'a> {
+    let folder = lasting_identity(folder);
+    let all = saved.lifted.iter();
+    all.filter_map(move |(entry, it)| (Some(it) == folder.as_ref()).then_some(entry))
+}
+
+/// Forgets the entries that have moved from `former` to `top`, which has all its patterns. Those of
+/// which `top` has copies stay, because other copies need them.
+fn forget_moved(saved: &mut Contents, former: &Path, top: &Path) {
+    for entries in [&mut saved.excluded, &mut saved.absent] {
+        entries.retain(|(at, identity)| {
+            let new = at.path().strip_prefix(former).map(|it| top.join(it));
+            !new.is_ok_and(|it| lasting_identity(&it).as_ref() == Some(identity))
+        });
+    }
 }
 
 /// Forgets the oldest absent entries, first those of wildcards: temporary files come and go.
 fn limit_absent(saved: &mut Contents) {
-    if let excess @ 1.. = saved.absent.len().saturating_sub(MAX_ABSENT) {
+    if let excess @ 1.. = saved.absent.len().saturating_sub(MAX_ENTRIES) {
         let is_named = name_matcher(saved);
         (saved.absent).sort_by_cached_key(|(at, _)| is_named(&at.path()));
         saved.absent.drain(..excess);

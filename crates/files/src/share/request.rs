@@ -8,12 +8,13 @@ use peerglass_store::{HashKind, ImportOptions};
 
 use super::escapes::Escapes;
 use super::excludes::{Excludes, excludes_any, includes_all, merge};
-use super::sightings::Sightings;
+use super::sightings::{Decision, Sightings};
 use super::walk::walk;
 use crate::error::{Code, Error};
 use crate::options::Options;
 use crate::options::hash::Hash;
 use crate::options::share::ShareOptions;
+use crate::output_paths::absolute;
 use crate::patterns::{exact_excluder, excluder, literal};
 use crate::raw_path::RawPath;
 use crate::report::Reporter;
@@ -40,12 +41,12 @@ impl ShareRequest {
         let mut related = saved.relatives(&top);
         let (mut earlier, lost) = saved.follow(path, given, reporter)?;
         let mut request = Self {
-            path: RawPath::absolute(path),
+            path: RawPath::of(&absolute(path).unwrap_or_else(|_| path.to_owned())),
             hash: options.hash,
             hidden: options.hidden,
             exclude: Vec::new(),
             inherited: saved.inherit(path, &related, given, reporter)?,
-            taken_over: Vec::new(),
+            lifted: Vec::new(),
             permissions: options.permissions,
             times: options.times,
             bytes: 0,
@@ -81,7 +82,7 @@ impl ShareRequest {
             }
         };
         saved.warn_of_changes(path, &earlier, given, reporter)?;
-        request.taken_over = saved.taken_over(&top, &related, &seen.moved)?;
+        request.lifted = seen.lifted();
         let escapes = match includes_all(given) {
             true => Escapes::default(),
             false => seen.into_escapes(lost),
@@ -100,10 +101,13 @@ impl ShareRequest {
         let (excludes, was_excluded) = (self.excluder(path)?, excluder(path, earlier)?);
         let mut seen = saved.sightings(path);
         self.bytes = walk(path, self.hidden, |entry, is_directory| {
-            let is_excluded = excludes(entry, is_directory);
-            let is_decided = || is_excluded || was_excluded(entry, is_directory);
-            seen.note(entry, is_directory, is_excluded, is_decided);
-            is_excluded
+            let decision = match excludes(entry, is_directory) {
+                true => Decision::Excluded,
+                false if was_excluded(entry, is_directory) => Decision::Lifted,
+                false => Decision::Unmatched,
+            };
+            seen.note(entry, is_directory, decision);
+            decision == Decision::Excluded
         })?;
         Ok(seen)
     }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use super::DiskStore;
 use super::index::Op;
 use super::record::{Audience, Root, RootKind};
+use crate::paths::with_resolved_parent;
 use crate::{Cid, StorageError};
 
 impl DiskStore {
@@ -42,10 +43,10 @@ impl DiskStore {
 
     /// Removes the roots at `path` and returns them.
     pub fn unshare_path(&self, path: &Path) -> Result<Vec<Root>, StorageError> {
-        let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-        let place = path.canonicalize().ok();
+        let (named, place) = (with_resolved_parent(path), path.canonicalize().ok());
         self.unshare_if(|root| {
-            root.path == path || (place.is_some() && root.path.canonicalize().ok() == place)
+            with_resolved_parent(&root.path) == named
+                || (place.is_some() && root.path.canonicalize().ok() == place)
         })
     }
 
