@@ -62,7 +62,8 @@ pub(crate) fn with_resolved_parent(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let parent = path.parent().and_then(|parent| parent.canonicalize().ok());
     let resolved = parent.zip(path.file_name()).map(|(up, name)| up.join(name));
-    resolved.unwrap_or(path)
+    // A final `..` has no name.
+    resolved.unwrap_or_else(|| self::resolved(&path))
 }
 
 /// Returns the entries of `left`, each with the value that `right` has for its path. This is much

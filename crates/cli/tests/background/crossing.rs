@@ -224,7 +224,7 @@ fn a_copy_of_a_folder_that_still_exists_is_shared_with_a_warning() {
     for (path, bytes, names) in cases {
         let shared = share(&teacher, &[path]).fine();
         assert_eq!(shared.json()["bytes"], bytes);
-        let warning = shared.err.lines().find(|it| it.contains("with copies of"));
+        let warning = shared.err.lines().find(|it| it.contains("copies of"));
         assert_eq!(warning.is_some(), names.is_some(), "{shared:?}");
         assert!(warning.zip(names).is_none_or(|it| it.0.contains(it.1)));
     }

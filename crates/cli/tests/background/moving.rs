@@ -34,6 +34,23 @@ fn a_share_does_not_depend_on_the_folder_from_which_its_path_led_up() {
 }
 
 #[test]
+fn a_copy_is_updated_and_undone_by_a_path_through_a_folder_that_the_update_removes() {
+    for path in ["course/old/..", "course/old/../../course"] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        teacher.write("course/old/task", "task");
+        let (_daemon, shared) = publish_to(&teacher, &pupil);
+        pupil.fetch(&shared, "course");
+        let first = tree(&pupil.path("course"));
+        fs::remove_dir_all(teacher.path("course/old")).unwrap();
+        teacher.write("course/sheet", "the second week");
+        update(&teacher, &pupil, path);
+        assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
+        pupil.run(&["undo", "course"]).fine();
+        assert!(tree(&pupil.path("course")) == first);
+    }
+}
+
+#[test]
 fn a_moved_copy_keeps_its_record_and_its_bin() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);

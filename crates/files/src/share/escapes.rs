@@ -44,7 +44,7 @@ impl Escapes {
         }
         for (original, copies) in &self.copies {
             reporter.warn(format_args!(
-                "{} is shared with copies of what {} excludes ({}): if they are private too, share \
+                "{} seems to have copies of what {} excludes ({}): if they are private too, share \
                  it again with an --exclude for each",
                 name(path),
                 name(original),
