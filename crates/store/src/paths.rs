@@ -61,9 +61,9 @@ pub fn resolved(path: &Path) -> PathBuf {
 pub(crate) fn with_resolved_parent(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let parent = path.parent().and_then(|parent| parent.canonicalize().ok());
-    let resolved = parent.zip(path.file_name()).map(|(up, name)| up.join(name));
+    let named = parent.zip(path.file_name()).map(|(up, name)| up.join(name));
     // A final `..` has no name.
-    resolved.unwrap_or_else(|| self::resolved(&path))
+    named.unwrap_or_else(|| resolved(&path))
 }
 
 /// Returns the entries of `left`, each with the value that `right` has for its path. This is much

@@ -86,6 +86,19 @@ fn a_share_keeps_an_exclusion_that_another_share_has_lifted() {
 }
 
 #[test]
+fn sharing_all_of_a_parent_lifts_nothing_for_a_later_move() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("term/course/exam", "secret");
+    teacher.write("term/course/stays", "1");
+    teacher.write("term/other/sheet", "1");
+    bytes(&teacher, &["term/course", "--exclude=exam"]);
+    bytes(&teacher, &["term", "--exclude=!*"]);
+    move_all(&teacher, &["exam"], "term/course", "term/other");
+    assert_eq!(bytes(&teacher, &["term/other"]), 1);
+}
+
+#[test]
 fn a_file_that_was_saved_anew_stays_excluded_when_its_folder_leaves_the_share() {
     for (shared, exception) in [("other", "!/week/exam"), ("other/week", "!/exam")] {
         let teacher = Home::new();

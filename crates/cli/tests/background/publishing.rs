@@ -81,7 +81,7 @@ fn exclusions_outlast_a_link_and_a_renamed_parent() {
     remove_file(teacher.path("renamed/week/.exam")).unwrap();
     teacher.write("renamed/week/new", "secret");
     rename(teacher.path("renamed/week"), teacher.path("renamed/w1")).unwrap();
-    for folder in ["moved", "current", "renamed"] {
+    for folder in ["moved", "v1/../current", "renamed"] {
         assert_eq!(bytes(&[folder]), 1, "{folder}");
     }
     teacher.write("renamed/w1/newer", "secret");

@@ -17,6 +17,7 @@ use super::sightings::Sightings;
 use crate::data_dir::DataDir;
 use crate::error::Error;
 use crate::options::share::ShareOptions;
+use crate::output_paths::absolute;
 use crate::patterns::{excluder, is_anchored, is_exact, is_negation};
 use crate::raw_path::RawPath;
 use crate::report::Reporter;
@@ -292,10 +293,10 @@ fn record_folder(saved: &mut Contents, path: &Path, patterns: &[String], omitted
     }
 }
 
-/// Makes `path` absolute without following a link, and drops a final separator.
+/// Makes `path` absolute without following a link at its end, and drops a final separator.
 fn as_named(path: &Path) -> RawPath {
-    let absolute = RawPath::absolute(path).path();
-    RawPath::of(&PathBuf::from_iter(absolute.components()))
+    let path = absolute(path).unwrap_or_else(|_| path.to_owned());
+    RawPath::of(&PathBuf::from_iter(path.components()))
 }
 
 pub(super) fn excludes_any(patterns: &[String]) -> bool {

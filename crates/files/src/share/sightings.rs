@@ -101,9 +101,10 @@ impl<'a> Sightings<'a> {
             self.folders.insert(resolved(entry));
         }
         for (original, copy) in self.copy_finder.find(entry) {
-            self.folders
-                .extend(Some(resolved(copy)).filter(|it| *it != self.top));
-            if !is_shared || has_moved {
+            let copy = resolved(copy);
+            let is_copy = copy != original;
+            self.folders.extend((copy != self.top).then_some(copy));
+            if !is_copy || !is_shared || has_moved {
                 continue;
             }
             let (subpath, identity) = (self.subpath(entry), lasting_identity(entry));
