@@ -6,7 +6,7 @@ use super::crossing::copy;
 use super::moving::update;
 use super::publishing::publish_to;
 use super::{node, share};
-use crate::support::Home;
+use crate::support::{Home, until};
 
 #[test]
 fn an_excluded_file_that_is_saved_anew_and_moved_is_known_by_its_name() {
@@ -27,6 +27,22 @@ fn an_excluded_file_that_is_saved_anew_and_moved_is_known_by_its_name() {
     assert_eq!(bytes(&[]), 1);
     assert_eq!(bytes(&[]), 1);
     assert_eq!(bytes(&["--exclude=!/week/exam"]), 7);
+}
+
+#[test]
+fn a_file_that_is_saved_anew_and_archived_stays_excluded_beside_its_successor() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/exam", "secret");
+    share(&teacher, &["course", "--exclude=/exam"]).fine();
+    teacher.write("course/2026/exam", "secret, and saved anew");
+    let created = |path| teacher.path(path).metadata().unwrap().created().unwrap();
+    until("the clock of the disk has advanced", || {
+        fs::remove_file(teacher.path("course/exam")).unwrap();
+        teacher.write("course/exam", "next year's");
+        created("course/exam") > created("course/2026/exam")
+    });
+    assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 0);
 }
 
 #[cfg(target_os = "linux")]
@@ -344,7 +360,7 @@ fn only_added_words_or_numbers_suggest_that_a_new_file_is_an_excluded_one() {
     let _daemon = node(&teacher, &[]);
     teacher.write("course/exam1.tex", "secret");
     share(&teacher, &["course", "--exclude=/exam1.tex"]).fine();
-    for public in ["exam10.tex", "reexam1.tex", "exam1.pdf", "old/exam1.tex"] {
+    for public in ["exam10.tex", "reexam1.tex", "exam1.pdf"] {
         teacher.write(&format!("course/{public}"), "1");
     }
     for private in ["exam1a.tex", "old/my exam1.tex", "saved"] {
@@ -355,6 +371,7 @@ fn only_added_words_or_numbers_suggest_that_a_new_file_is_an_excluded_one() {
         teacher.path("course/exam1.tex"),
     )
     .unwrap();
+    teacher.write("course/old/exam1.tex", "1");
     assert_eq!(share(&teacher, &["course"]).fine().json()["bytes"], 4);
 }
 

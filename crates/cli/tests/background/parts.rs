@@ -93,13 +93,10 @@ fn a_repeated_overwrite_of_one_file_can_be_undone() {
     let (_daemon, shared) = publish_to(&teacher, &pupil);
     pupil.fetch(&shared, "course");
     pupil.write("course/sheet", "mine");
-    for _ in 0..2 {
+    pupil.write("course/week/notes", "mine");
+    for copy in ["course/week/..", "course/"] {
         let ticket = field(&shared, "ticket");
-        run(
-            &pupil,
-            &["get", ticket, "sheet", "-o", "course/", "--overwrite"],
-        )
-        .fine();
+        run(&pupil, &["get", ticket, "sheet", "-o", copy, "--overwrite"]).fine();
     }
     pupil.run(&["undo", "course"]).fine();
     assert_eq!(pupil.read("course/sheet"), b"mine");

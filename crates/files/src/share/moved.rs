@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use peerglass_store::internal::lasting_identity;
 
@@ -70,9 +71,9 @@ struct Search {
     absent: Departed,
     /// The folders above excluded entries.
     parents: Departed,
-    /// The names of those `entries` that the folder's own patterns have excluded, and whether their
-    /// paths are free now.
-    names: Vec<(Name, bool)>,
+    /// The names of those `entries` that the folder's own patterns have excluded, and when the
+    /// entries that are at their paths now were created.
+    names: Vec<(Name, Option<SystemTime>)>,
     /// The similar names that were shared already.
     namesakes: BTreeSet<OsString>,
     /// The entries that need a new pattern, and whether each is a directory.
@@ -91,7 +92,7 @@ impl Search {
         let entries = departed(folder, &saved.excluded);
         // Namesakes are known only within the share whose patterns have excluded an entry.
         let own = entries.values().flatten().filter(|at| matches(at, true));
-        let names = own.map(|at| (Name::of(at), at.symlink_metadata().is_err()));
+        let names = own.map(|at| (Name::of(at), created(at)));
         let namesakes = saved.namesakes.iter().map(RawPath::path);
         let namesakes = namesakes
             .filter(|it| it.parent().is_some_and(|share| share.starts_with(folder)))
@@ -153,8 +154,9 @@ impl Search {
     /// An editor saves a file as a new one, so only its name or folder tells where it was.
     fn has_excluded_name(&self, entry: &Path, is_directory: bool) -> bool {
         let name = &Name::of(entry);
-        let is_similar = |(old, has_vanished): &(Name, bool)| match old == name {
-            true => *has_vanished,
+        let is_similar = |(old, successor): &(Name, Option<_>)| match old == name {
+            // A younger namesake is a copy of the successor, or unrelated.
+            true => successor.is_none() || created(entry) < *successor,
             false => !is_directory && old.resembles(name),
         };
         let is_known = |it| self.namesakes.contains(it);
@@ -220,6 +222,10 @@ impl Search {
         });
         lost.map(|(_, at)| at.clone()).collect()
     }
+}
+
+fn created(entry: &Path) -> Option<SystemTime> {
+    entry.symlink_metadata().ok()?.created().ok()
 }
 
 /// Returns `pattern` for the folder `to`, if it is for the entries of the folder `from`.

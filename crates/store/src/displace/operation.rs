@@ -287,9 +287,9 @@ impl Operation {
     }
 
     fn subpath(&self, path: &Path) -> io::Result<PathBuf> {
-        let subpath = path
-            .strip_prefix(&self.bin.copy)
-            .or(path.strip_prefix(&self.bin.given));
+        // `copy/week/..` begins with `copy` too.
+        let subpath = path.strip_prefix(&self.bin.given);
+        let subpath = subpath.or(path.strip_prefix(&self.bin.copy));
         subpath.map(Path::to_owned).map_err(io::Error::other)
     }
 }
