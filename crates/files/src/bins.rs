@@ -16,6 +16,7 @@ use crate::hint::Hint;
 use crate::output_paths::is_same_path;
 use crate::report::Reporter;
 use crate::saved::Saved;
+use crate::stores::resolved;
 use crate::text::{name, name_some};
 
 /// A copy that was put back as it was.
@@ -174,7 +175,9 @@ pub(crate) fn empty(copy: &Path) -> Result<Binned, Error> {
 }
 
 fn nothing_to_undo(bin: &Bin) -> String {
-    let mut above = bin.copy().ancestors().skip(1);
+    // The path may also be a link to a copy.
+    let target = resolved(bin.copy());
+    let mut above = bin.copy().ancestors().skip(1).chain(target.ancestors());
     let above = above.find(|up| Bin::of(up).can_undo());
     match (bin.directory(), above) {
         (Some(directory), Some(copy)) => format!(
@@ -189,7 +192,7 @@ fn nothing_to_undo(bin: &Bin) -> String {
             name(&directory)
         ),
         (None, Some(copy)) => format!(
-            "it is a part of the download {}: `{}` undoes the last change of all of it",
+            "it belongs to the download {}: `{}` undoes the last change of all of it",
             name(copy),
             Hint::new("undo").arg(copy)
         ),

@@ -45,7 +45,7 @@ use crate::diagnosis::explain_fetch;
 use crate::error::{Code, Error, While};
 use crate::node::{Launcher, Lease};
 use crate::options::get::Seeding;
-use crate::output_paths::{is_folder, make_folder, output_exists};
+use crate::output_paths::{is_folder, make_folder, output_exists, without_detour};
 use crate::patterns::Patterns;
 use crate::piped::{MAX_TEXT, text_too_long};
 use crate::report::{Emit, Progress, Stage};
@@ -210,6 +210,8 @@ impl Fetcher<'_> {
         if job.is_text {
             return self.spool(&job, emit).await;
         }
+        let out = out.map(without_detour);
+        let out = out.as_deref();
         let job = Box::pin(self.choose(job, out)).await?;
         let why = match out {
             Some(out) if out != Path::new("-") => return self.save(&job, out, emit).await,

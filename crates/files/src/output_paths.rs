@@ -27,15 +27,23 @@ pub(crate) fn is_same_path(one: &Path, other: &Path) -> bool {
     one == other || location(one).is_some_and(|one| Some(one) == location(other))
 }
 
-/// Makes `path` absolute, and resolves it up to its last `..`. A path that is stored would otherwise
-/// break when the working directory is renamed.
+/// Makes `path` absolute, [without `..`](without_detour).
 pub(crate) fn absolute(path: &Path) -> io::Result<PathBuf> {
-    let path = std::path::absolute(path)?;
+    std::path::absolute(without_detour(path))
+}
+
+/// Resolves `path` up to its last `..`, if it has one. The folders before that may be renamed later,
+/// or removed by an update.
+pub(crate) fn without_detour(path: &Path) -> PathBuf {
     let direct = || {
         let up = path.ancestors().find(|it| it.ends_with(".."))?;
         Some(under(&up.canonicalize().ok()?, path.strip_prefix(up).ok()?))
     };
-    Ok(direct().unwrap_or(path))
+    match direct() {
+        // A final separator asks for a folder.
+        Some(direct) if is_folder(path) && !direct.exists() => direct.join(""),
+        direct => direct.unwrap_or_else(|| path.to_owned()),
+    }
 }
 
 /// Returns whether `out` is a directory or ends with a separator.

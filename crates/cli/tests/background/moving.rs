@@ -43,11 +43,46 @@ fn a_copy_is_updated_and_undone_by_a_path_through_a_folder_that_the_update_remov
         let first = tree(&pupil.path("course"));
         fs::remove_dir_all(teacher.path("course/old")).unwrap();
         teacher.write("course/sheet", "the second week");
-        update(&teacher, &pupil, path);
+        assert!(
+            update(&teacher, &pupil, path)
+                .err
+                .contains("peerglass undo")
+        );
         assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
+        std::os::unix::fs::symlink("course", pupil.path("link")).unwrap();
+        pupil
+            .run(&["undo", "link"])
+            .fails(3, &["belongs to the download"]);
         pupil.run(&["undo", "course"]).fine();
         assert!(tree(&pupil.path("course")) == first);
     }
+}
+
+#[test]
+fn one_file_is_overwritten_into_the_bin_of_its_copy_by_a_path_that_leads_up() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    pupil.write("course/week/task", "mine");
+    pupil.write("course/week/deep/notes", "mine");
+    let before = tree(&pupil.path("course"));
+    let get = |out| {
+        let ticket = field(&shared, "ticket");
+        run(
+            &pupil,
+            &["get", ticket, "week/task", "--overwrite", "-o", out],
+        )
+        .fine();
+    };
+    for out in ["course/week/..", "course/week/deep/.."] {
+        get(out);
+        assert_eq!(pupil.read("course/week/task"), b"task");
+        pupil.run(&["undo", "course"]).fine();
+        assert!(tree(&pupil.path("course")) == before, "{out}");
+    }
+    get("course/../new/");
+    assert_eq!(pupil.read("new/task"), b"task");
 }
 
 #[test]

@@ -30,7 +30,7 @@ use super::tree::{fetch_tree, filter};
 use crate::bins::BinWatch;
 use crate::change::{Change, ChangeKind};
 use crate::error::{Code, Error, While};
-use crate::output_paths::{absolute, is_vacant};
+use crate::output_paths::is_vacant;
 use crate::patterns::Patterns;
 use crate::report::{Reporter, Stage};
 use crate::tasks::blocking;
@@ -166,13 +166,11 @@ impl Policy {
             self.patterns.iter().try_for_each(|it| it.check(&tree))?;
             arrivals = fetched;
             if merges {
-                // The update may remove the folders before a `..`.
-                let out = absolute(&target.out).unwrap_or(target.out);
-                let update = self.plan(node, &out, tree, target.record).await?;
+                let update = self.plan(node, &target.out, tree, target.record).await?;
                 get.overwrite = true;
                 return Ok(Prepared {
                     download: update.download().map(|(out, it)| (Get { out, ..get }, it)),
-                    final_step: FinalStep::Apply(Box::new(update), out),
+                    final_step: FinalStep::Apply(Box::new(update), target.out),
                     arrivals,
                     watch: Some(watch),
                 });

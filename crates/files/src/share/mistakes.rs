@@ -112,7 +112,7 @@ pub(super) fn warn_of_unused_exceptions(
             reporter.warn(format_args!(
                 "the pattern {exception:?} has no effect on {}: it must match what one of this \
                  share's own patterns excludes, and not be inside an excluded folder (for that, \
-                 repeat the folder's pattern after a `!`, and exclude 'FOLDER/*' instead)",
+                 repeat the folder's pattern after a `!`, and exclude 'FOLDER/*' before this one)",
                 name(path)
             ));
         }

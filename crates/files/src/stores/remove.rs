@@ -15,6 +15,7 @@ use super::{Store, Stores, check_unambiguous, locate, merge};
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::hint::Hint;
+use crate::output_paths::is_same_path;
 use crate::raw_path::RawPath;
 use crate::report::Emit;
 use crate::requests::Request;
@@ -277,8 +278,7 @@ fn end_share(store: &DiskStore, what: &Path) -> Result<Vec<Root>, DownloadError>
     if !gone.is_empty() {
         return Ok(gone);
     }
-    let location = std::path::absolute(what).unwrap_or_else(|_| what.to_owned());
-    let gone = store.give_up(|root| root.path == location)?;
+    let gone = store.give_up(|root| is_same_path(&root.path, what))?;
     let cid = what.to_str().and_then(|text| parse_cid(text).ok());
     let Some(cid) = cid.filter(|_| gone.is_empty()) else {
         return Ok(gone);
