@@ -177,7 +177,7 @@ pub(crate) fn empty(copy: &Path) -> Result<Binned, Error> {
 fn nothing_to_undo(bin: &Bin) -> String {
     // The path may also be a link to a copy.
     let target = resolved(bin.copy());
-    let mut above = bin.copy().ancestors().skip(1).chain(target.ancestors());
+    let mut above = target.ancestors().chain(bin.copy().ancestors().skip(1));
     let above = above.find(|up| Bin::of(up).can_undo());
     match (bin.directory(), above) {
         (Some(directory), Some(copy)) => format!(

@@ -36,23 +36,27 @@ pub(crate) fn absolute(path: &Path) -> io::Result<PathBuf> {
 /// or removed by an update.
 pub(crate) fn without_detour(path: &Path) -> PathBuf {
     let direct = || {
-        let up = path.ancestors().find(|it| it.ends_with(".."))?;
-        Some(under(&up.canonicalize().ok()?, path.strip_prefix(up).ok()?))
+        // Windows removes `..` here, and so needs no verbatim path.
+        let full = std::path::absolute(path).ok()?;
+        let up = full.ancestors().find(|it| it.ends_with(".."))?;
+        Some(under(&up.canonicalize().ok()?, full.strip_prefix(up).ok()?))
     };
     match direct() {
-        // A final separator asks for a folder.
-        Some(direct) if is_folder(path) && !direct.exists() => direct.join(""),
+        Some(direct) if has_final_separator(path) => direct.join(""),
         direct => direct.unwrap_or_else(|| path.to_owned()),
     }
 }
 
 /// Returns whether `out` is a directory or ends with a separator.
 pub(crate) fn is_folder(out: &Path) -> bool {
-    let written = out.as_os_str().as_encoded_bytes();
-    out.is_dir()
-        || written
-            .last()
-            .is_some_and(|last| std::path::is_separator((*last).into()))
+    out.is_dir() || has_final_separator(out)
+}
+
+fn has_final_separator(path: &Path) -> bool {
+    let written = path.as_os_str().as_encoded_bytes();
+    written
+        .last()
+        .is_some_and(|last| std::path::is_separator((*last).into()))
 }
 
 /// Creates a target directory, but not its parent: a missing parent is more likely a typo.

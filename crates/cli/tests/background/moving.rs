@@ -83,6 +83,9 @@ fn one_file_is_overwritten_into_the_bin_of_its_copy_by_a_path_that_leads_up() {
     }
     get("course/../new/");
     assert_eq!(pupil.read("new/task"), b"task");
+    let get = ["get", field(&shared, "ticket"), "sheet", "--overwrite"];
+    let into_file = [&get[..], &["-o", "course/../new/task/"]].concat();
+    run(&pupil, &into_file).fails(1, &[]);
 }
 
 #[test]

@@ -125,6 +125,33 @@ fn an_undone_overwrite_of_one_file_is_no_edit_although_an_update_has_followed_it
 }
 
 #[test]
+fn what_is_undone_or_overwritten_by_another_path_is_no_edit_of_the_copy() {
+    let part = ["--update", "week", "-o", "course/week"];
+    for (arguments, undone) in [
+        (&part[..], "course/week"),
+        (&["--overwrite", "-o", "link/"], "course"),
+    ] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        teacher.write("course/week/task", "task");
+        let (_daemon, shared) = publish_to(&teacher, &pupil);
+        pupil.fetch(&shared, "course");
+        std::os::unix::fs::symlink("course", pupil.path("link")).unwrap();
+        teacher.write("course/week/task", "the second task");
+        let shared = share(&teacher, &["course"]).fine().json();
+        run(
+            &pupil,
+            &[&["get", field(&shared, "ticket")], arguments].concat(),
+        )
+        .fine();
+        update(&teacher, &pupil, "course");
+        pupil.run(&["undo", undone]).fine();
+        assert_eq!(pupil.read("course/week/task"), b"task");
+        update(&teacher, &pupil, "course");
+        assert_eq!(pupil.read("course/week/task"), b"the second task");
+    }
+}
+
+#[test]
 fn keeping_a_file_inside_its_kept_folder_gets_a_warning() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, _) = publish_to(&teacher, &pupil);

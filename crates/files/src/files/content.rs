@@ -7,9 +7,10 @@ use peerglass_store::update::{Bin, Mark, Records};
 use super::{Files, push_to};
 use crate::bins::{self, Binned, Undone};
 use crate::copies::{Cleaned, Retrieved, Stored, dispatch, retrieve};
-use crate::error::Error;
+use crate::error::{Error, While};
 use crate::limits::{Quota, Usage};
 use crate::options::get::GetOptions;
+use crate::output_paths::absolute;
 use crate::raw_path::RawPath;
 use crate::repair::outcome::Repair;
 use crate::repair::passes::{OnRepair, repair};
@@ -99,7 +100,9 @@ impl Files {
     ///
     /// Fails with [`NotFound`](crate::ErrorKind::NotFound) if there is nothing to undo.
     pub async fn undo(&self, copy: impl AsRef<Path>) -> Result<Undone, Error> {
-        let request = Request::Undo(RawPath::absolute(copy.as_ref()));
+        let doing = || "find the working directory, which an update may have removed".to_owned();
+        let copy = absolute(copy.as_ref()).blaming_input(doing)?;
+        let request = Request::Undo(RawPath::of(&copy));
         let undone = self
             .blocking(move |files| dispatch(&files.dir, &request))
             .await;

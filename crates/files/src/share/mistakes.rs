@@ -111,8 +111,8 @@ pub(super) fn warn_of_unused_exceptions(
         if !has_entry(path, excluder(path, &merge(earlier, given))?, is_back)? {
             reporter.warn(format_args!(
                 "the pattern {exception:?} has no effect on {}: it must match what one of this \
-                 share's own patterns excludes, and not be inside an excluded folder (for that, \
-                 repeat the folder's pattern after a `!`, and exclude 'FOLDER/*' before this one)",
+                 share's own patterns excludes, and not be inside an excluded folder (for a \
+                 folder pattern key/, give '!key/' and '**/key/*' before this one)",
                 name(path)
             ));
         }

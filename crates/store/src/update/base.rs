@@ -123,7 +123,11 @@ impl Record {
             self.originals.extend(base.originals);
             Arc::make_mut(&mut self.nodes).extend(Arc::unwrap_or_clone(base.nodes));
             if base.undone.is_some() {
-                (self.root, self.origin) = (base.root, base.origin);
+                self.root = base.root;
+            }
+            // The first origin of a part stays, because it relates the part to the copy around it.
+            if base.undone.is_some() && base.root.is_some() {
+                self.origin = base.origin;
             }
         }
         let version = delivered.filter(|_| has_changed_entries || delivered != self.root);

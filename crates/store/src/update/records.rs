@@ -193,7 +193,8 @@ impl Records {
     }
 
     fn empty(&self, out: &Path) -> Record {
-        let destination = with_resolved_parent(out);
+        // As for the bin, `link/` stands for the copy that the link leads to.
+        let destination = with_resolved_parent(Bin::of(out).copy());
         let hash = HashKind::Blake3.digest(&path_bytes(&destination));
         Record {
             file: self.0.join(HEXLOWER.encode(&hash[..16])),
