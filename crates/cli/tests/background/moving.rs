@@ -59,7 +59,7 @@ fn a_copy_is_updated_and_undone_by_a_path_through_a_folder_that_the_update_remov
 }
 
 #[test]
-fn one_file_is_overwritten_into_the_bin_of_its_copy_by_a_path_that_leads_up() {
+fn one_file_is_overwritten_into_the_bin_of_its_copy_by_any_path() {
     let (teacher, pupil) = (Home::new(), Home::new());
     teacher.write("course/week/task", "task");
     let (_daemon, shared) = publish_to(&teacher, &pupil);
@@ -75,7 +75,8 @@ fn one_file_is_overwritten_into_the_bin_of_its_copy_by_a_path_that_leads_up() {
         )
         .fine();
     };
-    for out in ["course/week/..", "course/week/deep/.."] {
+    std::os::unix::fs::symlink("course", pupil.path("link")).unwrap();
+    for out in ["course/week/..", "course/week/deep/..", "link/week/"] {
         get(out);
         assert_eq!(pupil.read("course/week/task"), b"task");
         pupil.run(&["undo", "course"]).fine();

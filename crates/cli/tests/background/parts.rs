@@ -152,6 +152,33 @@ fn what_is_undone_or_overwritten_by_another_path_is_no_edit_of_the_copy() {
 }
 
 #[test]
+fn a_part_and_then_its_copy_can_be_undone_without_a_conflict() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    for file in ["course/week/task", "course/sheet"] {
+        teacher.write(file, "the second week");
+    }
+    let shared = share(&teacher, &["course"]).fine().json();
+    let part = [
+        "get",
+        field(&shared, "ticket"),
+        "week",
+        "--update",
+        "-o",
+        "course/week",
+    ];
+    run(&pupil, &part).fine();
+    update(&teacher, &pupil, "course");
+    for copy in ["course/week", "course"] {
+        pupil.run(&["undo", copy]).fine();
+    }
+    update(&teacher, &pupil, "course");
+    assert_eq!(pupil.read("course/week/task"), b"the second week");
+}
+
+#[test]
 fn keeping_a_file_inside_its_kept_folder_gets_a_warning() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, _) = publish_to(&teacher, &pupil);

@@ -42,6 +42,25 @@ fn a_typed_update_warns_of_another_sender_and_of_an_empty_version() {
 }
 
 #[test]
+fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
+    for pattern in ["key/", "/*/", "k*"] {
+        let teacher = Home::new();
+        let _daemon = node(&teacher, &[]);
+        teacher.write("course/key/first week/a", "1");
+        for secret in ["key/first week/b", "key/c", "other/key/d"] {
+            teacher.write(&format!("course/{secret}"), "secret");
+        }
+        let exception = "--exclude=!/key/*/a";
+        let said = share(&teacher, &["course", "--exclude", pattern, exception]).err;
+        let (_, advice) = said.split_once("and needs ").unwrap();
+        let (flags, _) = advice.split_once("before it").unwrap();
+        let command =
+            format!("peerglass share --json --network private course {flags} '{exception}'");
+        assert_eq!(teacher.shell(&command).end().fine().json()["bytes"], 1);
+    }
+}
+
+#[test]
 fn share_warns_of_a_taken_name_and_of_a_git_history() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);

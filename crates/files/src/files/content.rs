@@ -7,7 +7,7 @@ use peerglass_store::update::{Bin, Mark, Records};
 use super::{Files, push_to};
 use crate::bins::{self, Binned, Undone};
 use crate::copies::{Cleaned, Retrieved, Stored, dispatch, retrieve};
-use crate::error::{Error, While};
+use crate::error::{Code, Error};
 use crate::limits::{Quota, Usage};
 use crate::options::get::GetOptions;
 use crate::output_paths::absolute;
@@ -21,6 +21,7 @@ use crate::share::plan::explain_old_daemon;
 use crate::stores::Stores;
 use crate::stores::entry::{Entry, EntryKind};
 use crate::stores::remove::{Collection, remove};
+use crate::text::name;
 use crate::verify::{Verified, verify};
 
 impl Files {
@@ -74,7 +75,7 @@ impl Files {
     ) -> Result<Retrieved, Error> {
         if options.update || !options.only.is_empty() {
             let why = "only `get` updates and takes patterns: name one path in the copy instead";
-            return Err(Error::new(crate::error::Code::Usage, "retrieve", why));
+            return Err(Error::new(Code::Usage, "retrieve", why));
         }
         let what = what.as_ref().to_owned();
         let target = target.as_ref().to_owned();
@@ -100,8 +101,11 @@ impl Files {
     ///
     /// Fails with [`NotFound`](crate::ErrorKind::NotFound) if there is nothing to undo.
     pub async fn undo(&self, copy: impl AsRef<Path>) -> Result<Undone, Error> {
-        let doing = || "find the working directory, which an update may have removed".to_owned();
-        let copy = absolute(copy.as_ref()).blaming_input(doing)?;
+        let copy = copy.as_ref();
+        let copy = absolute(copy).map_err(|_| {
+            let why = "the path is empty, or the working directory is gone: give the full path";
+            Error::new(Code::Usage, format!("undo a change of {}", name(copy)), why)
+        })?;
         let request = Request::Undo(RawPath::of(&copy));
         let undone = self
             .blocking(move |files| dispatch(&files.dir, &request))

@@ -198,7 +198,7 @@ impl Policy {
         blocking(move || {
             let file = Some(own.copy()).filter(|it| overwrite && it.is_file());
             let (around, base) = file.and_then(|it| policy.records.copy_with(it)).unzip();
-            let bin = around.map(Bin::of).unwrap_or(own);
+            let bin = around.map_or(own, |it| Bin::of(&it));
             Ok((BinWatch::new(bin, policy.records, &policy.reporter), base))
         })
         .await

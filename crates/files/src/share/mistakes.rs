@@ -3,11 +3,13 @@
 
 use std::path::{Path, PathBuf};
 
+use peerglass_core::internal::escape::word;
+
 use super::excludes::{INCLUDE_ALL, NAMED, merge};
-use super::walk::has_entry;
+use super::walk::find_entry;
 use crate::error::{Code, Error};
 use crate::options::share::ShareOptions;
-use crate::patterns::{check_excludes, excluder, is_anchored, is_negation};
+use crate::patterns::{check_excludes, excluder, is_anchored, is_negation, literal};
 use crate::report::Reporter;
 use crate::stores::resolved;
 use crate::text::name;
@@ -76,11 +78,15 @@ fn location(path: &Path) -> PathBuf {
 /// another reason.
 fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
     for path in paths {
-        if has_entry(path, |_, _| false, excluder(path, &[pattern.to_owned()])?)? {
+        if first_match(path, pattern)?.is_some() {
             return Ok(true);
         }
     }
     Ok(false)
+}
+
+fn first_match(path: &Path, pattern: &str) -> Result<Option<PathBuf>, Error> {
+    find_entry(path, |_, _| false, excluder(path, &[pattern.to_owned()])?)
 }
 
 /// Warns of each exception among the patterns `given` that neither lifts one of the `earlier`
@@ -108,16 +114,42 @@ pub(super) fn warn_of_unused_exceptions(
         let is_back = |entry: &Path, is_directory: bool| {
             without(entry, is_directory) && !with(entry, is_directory)
         };
-        if !has_entry(path, excluder(path, &merge(earlier, given))?, is_back)? {
+        let excludes = excluder(path, &merge(earlier, given))?;
+        if find_entry(path, &excludes, is_back)?.is_none() {
             reporter.warn(format_args!(
-                "the pattern {exception:?} has no effect on {}: it must match what one of this \
-                 share's own patterns excludes, and not be inside an excluded folder (for a \
-                 folder pattern key/, give '!key/' and '**/key/*' before this one)",
-                name(path)
+                "the pattern {exception:?} has no effect on {}: {}",
+                name(path),
+                advice_on(exception, path, excludes)?
             ));
         }
     }
     Ok(())
+}
+
+/// Returns how to give an effect to an `exception` of `path`. Its patterns open only the folders
+/// above the first match, so that nothing else is disclosed.
+fn advice_on(
+    exception: &str,
+    path: &Path,
+    excludes: impl Fn(&Path, bool) -> bool,
+) -> Result<String, Error> {
+    let entry = first_match(path, &exception[1..])?.unwrap_or_default();
+    let above = entry.ancestors().skip(1);
+    let above = Vec::from_iter(above.map_while(|it| it.strip_prefix(path).ok()));
+    let closed = above
+        .into_iter()
+        .rev()
+        .skip_while(|it| !excludes(&path.join(it), true));
+    let opening = closed
+        .map(literal)
+        .flat_map(|it| [format!("!{it}/"), format!("{it}/*")]);
+    let flags = String::from_iter(opening.map(|it| format!("--exclude {} ", word(it))));
+    Ok(match flags.is_empty() {
+        true => {
+            "it must follow one of this share's own patterns, and match what that excludes".into()
+        }
+        false => format!("it is for an excluded folder, and needs {flags}before it"),
+    })
 }
 
 /// Says that `pattern` matches nothing, in an error if it `is_refused`.

@@ -1,6 +1,6 @@
 //! Looks through a folder before it is shared, with the limits of an import.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use peerglass_store::ImportOptions;
@@ -26,20 +26,20 @@ pub(super) fn walk(
     measure_except(path, &options, &excludes).blaming_input(super::sharing)
 }
 
-/// Returns whether an entry below `path` `matches`, outside what `excludes` leaves out.
-pub(super) fn has_entry(
+/// Returns the first entry below `path` that `matches`, outside what `excludes` leaves out.
+pub(super) fn find_entry(
     path: &Path,
     excludes: impl Fn(&Path, bool) -> bool + Sync,
     matches: impl Fn(&Path, bool) -> bool + Sync,
-) -> Result<bool, Error> {
-    let mut is_found = false;
+) -> Result<Option<PathBuf>, Error> {
+    let mut found = None;
     walk(path, true, |entry, is_directory| {
         // Skipping every entry after the first match ends the walk.
-        if is_found || excludes(entry, is_directory) {
+        if found.is_some() || excludes(entry, is_directory) {
             return true;
         }
-        is_found = matches(entry, is_directory);
-        is_found
+        found = matches(entry, is_directory).then(|| entry.to_owned());
+        found.is_some()
     })?;
-    Ok(is_found)
+    Ok(found)
 }

@@ -103,9 +103,11 @@ impl Records {
     /// Returns the nearest copy above the absolute `path` to which that entry was delivered, and
     /// the base of an operation that overwrites it.
     #[must_use]
-    pub fn copy_with<'a>(&self, path: &'a Path) -> Option<(&'a Path, Vec<u8>)> {
-        path.ancestors().skip(1).find_map(|copy| {
-            let (record, subpath) = (self.load(copy), path.strip_prefix(copy).ok()?);
+    pub fn copy_with(&self, path: &Path) -> Option<(PathBuf, Vec<u8>)> {
+        path.ancestors().skip(1).find_map(|up| {
+            // The path may lead through a link to the copy.
+            let copy = up.join("");
+            let (record, subpath) = (self.load(&copy), path.strip_prefix(up).ok()?);
             (record.entries.contains_key(subpath)).then(|| (copy, record.base_at(subpath)))
         })
     }

@@ -61,7 +61,8 @@ impl Record {
                     .get(theirs)
                     .is_some_and(|it| it.is_current(&file))
             };
-            if !(is_later && exists(&file).unwrap_or(false) || is_untouched()) {
+            let may_count = is_later || self.entries.contains_key(&path);
+            if !(may_count && exists(&file).unwrap_or(false) || is_untouched()) {
                 continue;
             }
             if other.originals.contains(theirs) {
