@@ -8,9 +8,10 @@ use std::sync::Arc;
 
 use super::origin::Origin;
 use super::record::Record;
+use super::scan::{KnownContent, matches_entry};
 use crate::displace::{Bin, Journal, Mark, Step};
 use crate::error::IoContext;
-use crate::paths::joined;
+use crate::paths::{joined, under};
 use crate::tree::{Entry, Tree};
 use crate::{Cid, StorageError};
 
@@ -103,6 +104,14 @@ impl Record {
             .map(Arc::as_ref)
     }
 
+    /// Describes the file at `subpath` if it is `entry` again. That tells the record of a copy above
+    /// or below that it is no edit.
+    fn restored(&self, subpath: &Path, entry: Option<&Entry>) -> Option<(PathBuf, KnownContent)> {
+        let path = under(&self.destination, subpath);
+        let content = KnownContent::delivered(&path, entry?)?;
+        (matches_entry(&path, entry?).ok()?).then(|| (subpath.to_owned(), content))
+    }
+
     /// Saves the record as it was before `bases`. Returns the version that is undone, if any.
     pub(super) fn revert(&mut self, mut bases: Vec<Self>) -> Result<Option<Cid>, StorageError> {
         bases.retain(|it| it.undone.is_some() || !it.is_empty());
@@ -116,6 +125,7 @@ impl Record {
         let has_changed_entries = earlier.any(|(path, old)| self.entries.get(path) != old.as_ref());
         for base in bases.into_iter().rev() {
             for (path, entry) in base.intents {
+                self.cached.extend(self.restored(&path, entry.as_deref()));
                 match entry {
                     Some(entry) => self.entries.insert(path, entry),
                     None => self.entries.remove(&path),

@@ -61,8 +61,7 @@ impl Record {
                     .get(theirs)
                     .is_some_and(|it| it.is_current(&file))
             };
-            let may_count = is_later || self.entries.contains_key(&path);
-            if !(may_count && exists(&file).unwrap_or(false) || is_untouched()) {
+            if !(is_later && exists(&file).unwrap_or(false) || is_untouched()) {
                 continue;
             }
             if other.originals.contains(theirs) {
