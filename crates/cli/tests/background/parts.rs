@@ -152,6 +152,32 @@ fn what_is_undone_or_overwritten_by_another_path_is_no_edit_of_the_copy() {
 }
 
 #[test]
+fn an_undo_of_a_copy_begins_with_the_part_that_was_overwritten_last() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "course");
+    pupil.write("course/week/task", "mine");
+    let shared = share(&teacher, &["course"]).fine().json();
+    let part = [
+        "get",
+        field(&shared, "ticket"),
+        "week",
+        "--overwrite",
+        "-o",
+        "course/week",
+    ];
+    run(&pupil, &part).fine();
+    for sheet in ["the second week", "week 1"] {
+        pupil.run(&["undo", "course"]).fine();
+        assert_eq!(pupil.text("course/week/task"), "mine");
+        assert_eq!(pupil.text("course/sheet"), sheet);
+    }
+}
+
+#[test]
 fn a_part_and_then_its_copy_can_be_undone_without_a_conflict() {
     let (teacher, pupil) = (Home::new(), Home::new());
     teacher.write("course/week/task", "task");

@@ -50,13 +50,18 @@ fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
         for secret in ["key/first week/b", "key/c", "other/key/d"] {
             teacher.write(&format!("course/{secret}"), "secret");
         }
-        let exception = "--exclude=!/key/*/a";
-        let said = share(&teacher, &["course", "--exclude", pattern, exception]).err;
-        let (_, advice) = said.split_once("and needs ").unwrap();
-        let (flags, _) = advice.split_once("before it").unwrap();
-        let command =
-            format!("peerglass share --json --network private course {flags} '{exception}'");
-        assert_eq!(teacher.shell(&command).end().fine().json()["bytes"], 1);
+        // The second time, the exceptions are saved already.
+        for _ in 0..2 {
+            let arguments = ["course", "--exclude=!/key/*/a", "--exclude", pattern];
+            let said = share(&teacher, &arguments).err;
+            let (_, advice) = said.split_once("Share with only").unwrap();
+            let steps = advice.lines().next().unwrap().split(", and then with only");
+            let bytes = Vec::from_iter(steps.map(|flags| {
+                let command = format!("peerglass share --json --network private course{flags}");
+                teacher.shell(&command).end().fine().json()["bytes"].clone()
+            }));
+            assert_eq!(bytes, [0, 1], "{pattern}");
+        }
     }
 }
 

@@ -106,10 +106,14 @@ impl Files {
             let why = "the path is empty, or the working directory is gone: give the full path";
             Error::new(Code::Usage, format!("undo a change of {}", name(copy)), why)
         })?;
-        let request = Request::Undo(RawPath::of(&copy));
-        let undone = self
-            .blocking(move |files| dispatch(&files.dir, &request))
-            .await;
+        let undo = move |files: &Files| {
+            let part = Records::new(files.dir.path()).last_changed_part(&copy);
+            dispatch(
+                &files.dir,
+                &Request::Undo(RawPath::of(&part.unwrap_or(copy))),
+            )
+        };
+        let undone = self.blocking(undo).await;
         undone.map_err(|why| explain_old_daemon(why, "undo"))
     }
 

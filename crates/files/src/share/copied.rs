@@ -130,18 +130,7 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
         Some(identity) => saved.identities.iter().all(|it| it.1 != identity),
         None => saved.excludes.iter().all(|it| it.0.path() != folder),
     };
-    let is_former = |it: &Sampled| it.is_gone() && !has_moved_down(folder, it, saved);
-    is_new.then(|| Some(originals(folder, saved).find(is_former)?.path))?
-}
-
-/// Returns whether entries of `original` have only moved into its subfolder `folder`. Its own
-/// patterns then follow them.
-fn has_moved_down(folder: &Path, original: &Sampled, saved: &Contents) -> bool {
-    let above = Vec::from_iter(folder.ancestors().skip(1).filter_map(lasting_identity));
-    let entries = original.excluded(saved);
-    let mut entries = entries.filter_map(|it| lasting_identity(&folder.join(it)));
-    (saved.identities.iter()).any(|(at, it, _)| at.path() == original.path && above.contains(it))
-        && entries.any(|entry| saved.remembered().any(|(_, it)| *it == entry))
+    is_new.then(|| Some(originals(folder, saved).find(Sampled::is_gone)?.path))?
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

@@ -126,30 +126,34 @@ pub(super) fn warn_of_unused_exceptions(
     Ok(())
 }
 
-/// Returns how to give an effect to an `exception` of `path`. Its patterns open only the folders
-/// above the first match, so that nothing else is disclosed.
+/// Returns how to share the first entry of `path` that an `exception` matches, and nothing else.
+/// Exact exceptions come in a command of their own, because only then do they [always](merge) apply.
 fn advice_on(
     exception: &str,
     path: &Path,
     excludes: impl Fn(&Path, bool) -> bool,
 ) -> Result<String, Error> {
     let entry = first_match(path, &exception[1..])?.unwrap_or_default();
-    let above = entry.ancestors().skip(1);
-    let above = Vec::from_iter(above.map_while(|it| it.strip_prefix(path).ok()));
-    let closed = above
-        .into_iter()
-        .rev()
-        .skip_while(|it| !excludes(&path.join(it), true));
-    let opening = closed
-        .map(literal)
-        .flat_map(|it| [format!("!{it}/"), format!("{it}/*")]);
-    let flags = String::from_iter(opening.map(|it| format!("--exclude {} ", word(it))));
-    Ok(match flags.is_empty() {
-        true => {
-            "it must follow one of this share's own patterns, and match what that excludes".into()
-        }
-        false => format!("it is for an excluded folder, and needs {flags}before it"),
-    })
+    let subpaths = entry.ancestors().map_while(|it| it.strip_prefix(path).ok());
+    let subpaths = Vec::from_iter(subpaths.take_while(|it| it.to_str().is_some()));
+    let is_open = |it: &&Path| !excludes(&path.join(it), path.join(it).is_dir());
+    let closed = Vec::from_iter(subpaths.into_iter().rev().skip_while(is_open).map(literal));
+    let Some((entry, folders)) = closed.split_last() else {
+        return Ok("it must match what one of this share's own patterns excludes".to_owned());
+    };
+    let flag = |pattern: String| format!(" --exclude {}", word(pattern));
+    let lifts = folders.iter().map(|it| format!("!{it}/"));
+    let lifts = String::from_iter(lifts.chain([format!("!{entry}")]).map(flag));
+    Ok(
+        match String::from_iter(folders.iter().map(|it| flag(format!("{it}/*")))) {
+            none if none.is_empty() => {
+                format!("a later pattern overrides it. Share with only{lifts}")
+            }
+            first => {
+                format!("its folder is excluded. Share with only{first}, and then with only{lifts}")
+            }
+        },
+    )
 }
 
 /// Says that `pattern` matches nothing, in an error if it `is_refused`.

@@ -94,7 +94,9 @@ impl<'a> Sightings<'a> {
     /// Looks at the next `entry` of the walk.
     pub(super) fn note(&mut self, entry: &Path, is_directory: bool, decision: Decision) {
         let is_shared = decision != Decision::Excluded;
-        let has_moved = is_shared && self.note_moved(entry, is_directory, decision);
+        if is_shared {
+            self.note_moved(entry, is_directory, decision);
+        }
         let is_known =
             || lasting_identity(entry).is_some_and(|it| self.known_folders.contains(&it));
         if is_directory && is_shared && !self.known_folders.is_empty() && is_known() {
@@ -103,8 +105,15 @@ impl<'a> Sightings<'a> {
         for (original, copy) in self.copy_finder.find(entry) {
             let copy = resolved(copy);
             let is_copy = copy != original;
+            // An entry that has moved is followed by itself, and says nothing about its new folder.
+            if !self
+                .recognize(&under(&self.top, &self.subpath(entry)))
+                .is_empty()
+            {
+                continue;
+            }
             self.folders.extend((copy != self.top).then_some(copy));
-            if !is_copy || !is_shared || has_moved {
+            if !is_copy || !is_shared {
                 continue;
             }
             let (subpath, identity) = (self.subpath(entry), lasting_identity(entry));
@@ -118,10 +127,10 @@ impl<'a> Sightings<'a> {
         }
     }
 
-    /// Returns whether the shared `entry` was excluded at another path.
-    fn note_moved(&mut self, entry: &Path, is_directory: bool, decision: Decision) -> bool {
+    /// Notes the shared `entry` if it was excluded at another path.
+    fn note_moved(&mut self, entry: &Path, is_directory: bool, decision: Decision) {
         if self.departed.is_empty() {
-            return false;
+            return;
         }
         let subpath = self.subpath(entry);
         let known = self.recognize(&under(&self.top, &subpath));
@@ -136,7 +145,6 @@ impl<'a> Sightings<'a> {
                     }));
             }
         }
-        !known.is_empty()
     }
 
     /// Returns what is remembered of the resolved `entry`.

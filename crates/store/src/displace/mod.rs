@@ -21,6 +21,7 @@ mod rescue;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 pub(crate) use journal::{JOURNAL, Journal, Step};
 pub(crate) use operation::{Operation, displace};
@@ -135,11 +136,20 @@ impl Bin {
     /// Returns whether an operation is left to undo.
     #[must_use]
     pub fn can_undo(&self) -> bool {
-        let mut journals = self
-            .operations()
-            .into_iter()
-            .flat_map(|it| Journal::read(it.1));
-        journals.any(|it| it.can_be_undone())
+        self.last_change().is_some()
+    }
+
+    /// Returns the time of the last operation that is left to undo.
+    pub(crate) fn last_change(&self) -> Option<SystemTime> {
+        let operations = self.operations().into_iter();
+        let mut journals = operations.flat_map(|it| Journal::read(it.1));
+        let last = journals.find(Journal::can_be_undone)?;
+        last.directory
+            .join(JOURNAL)
+            .metadata()
+            .ok()?
+            .modified()
+            .ok()
     }
 
     /// Returns the end of the history so far.

@@ -6,7 +6,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::origin::Origin;
 use super::record::Record;
 use super::scan::{KnownContent, matches_entry};
 use crate::displace::{Bin, Journal, Mark, Step};
@@ -134,12 +133,11 @@ impl Record {
             self.originals.extend(base.originals);
             Arc::make_mut(&mut self.nodes).extend(Arc::unwrap_or_clone(base.nodes));
             if base.undone.is_some() {
-                // Only its sender and its path relate a part to the copy around it.
-                let Origin { sender, part, .. } = std::mem::replace(&mut self.origin, base.origin);
-                if base.root.is_none() && part.as_ref().is_some_and(|it| !it.is_empty()) {
-                    (self.origin.sender, self.origin.part) = (sender, part);
-                }
                 self.root = base.root;
+                // What was adopted from a copy above or below needs the origin that relates the two.
+                if base.root.is_some() || self.entries.is_empty() {
+                    self.origin = base.origin;
+                }
             }
         }
         let version = delivered.filter(|_| has_changed_entries || delivered != self.root);

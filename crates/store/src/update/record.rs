@@ -25,7 +25,7 @@ pub struct Record {
     pub(super) identity: Option<Vec<u8>>,
     /// The version that was delivered last.
     pub(super) root: Option<Cid>,
-    /// The source of that version. A part of a copy keeps some of it when all is undone.
+    /// The source of that version, or else of the entries.
     pub(super) origin: Origin,
     /// The version that the user has undone since.
     pub(super) undone: Option<Cid>,

@@ -1,6 +1,7 @@
 //! Copies inside each other: a part of a copy can be fetched by its own path, and then has a record
 //! of its own.
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -8,7 +9,8 @@ use std::time::SystemTime;
 use super::origin::Origin;
 use super::record::Record;
 use super::records::Records;
-use crate::paths::{exists, under};
+use crate::displace::Bin;
+use crate::paths::{exists, resolved, under};
 use crate::tree::Tree;
 
 impl Records {
@@ -36,6 +38,23 @@ impl Records {
                 record.add_from(other, tree, |it| Some(under(subpath, it)));
             }
         }
+    }
+
+    /// Returns the part of `copy` that has been changed by its own path after all other changes.
+    #[must_use]
+    pub fn last_changed_part(&self, copy: &Path) -> Option<PathBuf> {
+        let outer = LazyCell::new(|| self.load(copy));
+        let (here, since) = (resolved(copy), Bin::of(copy).last_change());
+        let below = self
+            .destinations()
+            .filter(|it| *it != here && it.starts_with(&here));
+        let changed = below.map(|it| (Bin::of(&it).last_change(), it));
+        let is_its_part = |path: &Path| {
+            let subpath = path.strip_prefix(&here).unwrap_or(path);
+            is_part(&outer.origin, subpath, &self.load(path).origin)
+        };
+        let later = changed.filter(|(time, path)| *time > since && is_its_part(path));
+        later.max().map(|(_, path)| path)
     }
 }
 
