@@ -118,6 +118,9 @@ def test_a_file_that_moves_between_shares_is_shared_only_once_it_is_lifted(
                     assert (file in shared) == (text == PUBLIC or text in lifted), file
 
         for top in tops:
+            # This file stays. A folder that has lost all its entries passes its patterns on.
+            top.mkdir(parents=True)
+            (top / "stays").write_text(PUBLIC)
             secrets = [top / next(names), top / next(names) / next(names)]
             for secret in secrets:
                 secret.parent.mkdir(parents=True, exist_ok=True)
@@ -126,7 +129,7 @@ def test_a_file_that_moves_between_shares_is_shared_only_once_it_is_lifted(
             check(top, [secrets[0].name, f"/{secrets[1].relative_to(top)}"])
         for _ in range(25):
             top = rng.choice(tops)
-            entries = sorted(tops[0].parent.glob("*/**/*"))
+            entries = sorted(tops[0].parent.glob("*/**/n*"))
             entry = rng.choice(entries)
             folder = rng.choice([*tops, *filter(Path.is_dir, entries)])
             secrets = [it for it, text in files_of(top).items() if text not in (PUBLIC, *lifted)]

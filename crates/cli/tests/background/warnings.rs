@@ -54,7 +54,7 @@ fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
         for _ in 0..2 {
             let arguments = ["course", "--exclude=!/key/*/a", "--exclude", pattern];
             let said = share(&teacher, &arguments).err;
-            let (_, advice) = said.split_once("Share with only").unwrap();
+            let (_, advice) = said.split_once("share with only").unwrap();
             let steps = advice.lines().next().unwrap().split(", and then with only");
             let bytes = Vec::from_iter(steps.map(|flags| {
                 let command = format!("peerglass share --json --network private course{flags}");

@@ -59,16 +59,23 @@ impl CopyFinder {
     }
 
     /// Returns each folder that has excluded the like of `entry`, with its copy above `entry`. The
-    /// two may be the same folder.
-    pub(super) fn find<'a>(&self, entry: &'a Path) -> impl Iterator<Item = (&Path, &'a Path)> {
+    /// two may be the same folder. An entry that `has_moved` is no evidence by itself.
+    pub(super) fn find<'a>(
+        &self,
+        entry: &'a Path,
+        has_moved: impl Fn() -> bool,
+    ) -> impl Iterator<Item = (&Path, &'a Path)> {
         let namesakes = entry.file_name().and_then(|it| self.by_name.get(it));
         namesakes
             .into_iter()
             .flatten()
-            .filter_map(|(number, subpath)| {
+            .filter_map(move |(number, subpath)| {
                 let original = &self.folders[*number];
                 let copy = entry.ancestors().nth(subpath.components().count())?;
-                (entry.ends_with(subpath) && original.has_sample_in(copy))
+                let mut samples = original.samples.iter();
+                let is_evidence =
+                    |it: &Sample| has_sample(copy, it) && (it.0 != *subpath || !has_moved());
+                (entry.ends_with(subpath) && samples.any(is_evidence))
                     .then_some((&*original.path, copy))
             })
     }
@@ -130,7 +137,18 @@ pub(super) fn former_folder(folder: &Path, saved: &Contents) -> Option<PathBuf> 
         Some(identity) => saved.identities.iter().all(|it| it.1 != identity),
         None => saved.excludes.iter().all(|it| it.0.path() != folder),
     };
-    is_new.then(|| Some(originals(folder, saved).find(Sampled::is_gone)?.path))?
+    let is_former = |it: &Sampled| it.is_gone() && !has_moved_down(folder, it, saved);
+    is_new.then(|| Some(originals(folder, saved).find(is_former)?.path))?
+}
+
+/// Returns whether entries of `original` have only moved into its subfolder `folder`. Its own
+/// patterns then follow them.
+fn has_moved_down(folder: &Path, original: &Sampled, saved: &Contents) -> bool {
+    let above = Vec::from_iter(folder.ancestors().skip(1).filter_map(lasting_identity));
+    let entries = original.excluded(saved);
+    let mut entries = entries.filter_map(|it| lasting_identity(&folder.join(it)));
+    (saved.identities.iter()).any(|(at, it, _)| at.path() == original.path && above.contains(it))
+        && entries.any(|entry| saved.remembered().any(|(_, it)| *it == entry))
 }
 
 /// Returns the last folder with exclusions that had the name of `folder` and is gone, and its

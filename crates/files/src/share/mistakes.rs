@@ -9,7 +9,7 @@ use super::excludes::{INCLUDE_ALL, NAMED, merge};
 use super::walk::find_entry;
 use crate::error::{Code, Error};
 use crate::options::share::ShareOptions;
-use crate::patterns::{check_excludes, excluder, is_anchored, is_negation, literal};
+use crate::patterns::{check_excludes, excluder, is_anchored, is_exact, is_negation, literal};
 use crate::report::Reporter;
 use crate::stores::resolved;
 use crate::text::name;
@@ -135,7 +135,7 @@ fn advice_on(
 ) -> Result<String, Error> {
     let entry = first_match(path, &exception[1..])?.unwrap_or_default();
     let subpaths = entry.ancestors().map_while(|it| it.strip_prefix(path).ok());
-    let subpaths = Vec::from_iter(subpaths.take_while(|it| it.to_str().is_some()));
+    let subpaths = Vec::from_iter(subpaths.take_while(|it| is_exact(&literal(it))));
     let is_open = |it: &&Path| !excludes(&path.join(it), path.join(it).is_dir());
     let closed = Vec::from_iter(subpaths.into_iter().rev().skip_while(is_open).map(literal));
     let Some((entry, folders)) = closed.split_last() else {
@@ -144,16 +144,17 @@ fn advice_on(
     let flag = |pattern: String| format!(" --exclude {}", word(pattern));
     let lifts = folders.iter().map(|it| format!("!{it}/"));
     let lifts = String::from_iter(lifts.chain([format!("!{entry}")]).map(flag));
-    Ok(
-        match String::from_iter(folders.iter().map(|it| flag(format!("{it}/*")))) {
-            none if none.is_empty() => {
-                format!("a later pattern overrides it. Share with only{lifts}")
-            }
-            first => {
-                format!("its folder is excluded. Share with only{first}, and then with only{lifts}")
-            }
-        },
-    )
+    let first = String::from_iter(folders.iter().map(|it| flag(format!("{it}/*"))));
+    Ok(match first.is_empty() {
+        true => format!(
+            "it is repeated or too early, and so yields to other patterns. To lift one file, share \
+             with only{lifts}"
+        ),
+        false => format!(
+            "its folder is excluded. To lift one file, share with only{first}, and then with \
+             only{lifts}"
+        ),
+    })
 }
 
 /// Says that `pattern` matches nothing, in an error if it `is_refused`.

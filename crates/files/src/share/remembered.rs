@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use peerglass_store::internal::{lasting_identity, under};
 
+use super::copied::former_folder;
 use super::listing::Omitted;
 use crate::patterns::{exact_excluder, excluder};
 use crate::raw_path::RawPath;
@@ -25,6 +26,8 @@ pub(super) fn remember(saved: &mut Contents, top: &Path, patterns: &[String], om
     } = omitted;
     if let Some(former) = renamed_from(top, saved) {
         relocate_entries(saved, &former, top);
+    } else if let Some(former) = former_folder(top, saved) {
+        forget_moved(saved, &former, top);
     }
     let new = BTreeSet::from_iter(excluded.iter().map(|it| top.join(it)));
     // A share above or below may still exclude what this one includes.
@@ -92,6 +95,17 @@ pub(super) fn lifted_by<'a>(
     let folder = lasting_identity(folder);
     let all = saved.lifted.iter();
     all.filter_map(move |(entry, it)| (Some(it) == folder.as_ref()).then_some(entry))
+}
+
+/// Forgets the entries that have moved from `former` to `top`, which has all its patterns. Those of
+/// which `top` has copies stay, because other copies need them.
+fn forget_moved(saved: &mut Contents, former: &Path, top: &Path) {
+    for entries in [&mut saved.excluded, &mut saved.absent] {
+        entries.retain(|(at, identity)| {
+            let new = at.path().strip_prefix(former).map(|it| top.join(it));
+            !new.is_ok_and(|it| lasting_identity(&it).as_ref() == Some(identity))
+        });
+    }
 }
 
 /// Forgets the oldest absent entries, first those of wildcards: temporary files come and go.

@@ -94,26 +94,22 @@ impl<'a> Sightings<'a> {
     /// Looks at the next `entry` of the walk.
     pub(super) fn note(&mut self, entry: &Path, is_directory: bool, decision: Decision) {
         let is_shared = decision != Decision::Excluded;
-        if is_shared {
-            self.note_moved(entry, is_directory, decision);
-        }
+        let has_moved = is_shared && self.note_moved(entry, is_directory, decision);
         let is_known =
             || lasting_identity(entry).is_some_and(|it| self.known_folders.contains(&it));
         if is_directory && is_shared && !self.known_folders.is_empty() && is_known() {
             self.folders.insert(resolved(entry));
         }
-        for (original, copy) in self.copy_finder.find(entry) {
-            let copy = resolved(copy);
-            let is_copy = copy != original;
-            // An entry that has moved is followed by itself, and says nothing about its new folder.
-            if !self
+        let is_remembered = || {
+            !self
                 .recognize(&under(&self.top, &self.subpath(entry)))
                 .is_empty()
-            {
-                continue;
-            }
+        };
+        for (original, copy) in Vec::from_iter(self.copy_finder.find(entry, is_remembered)) {
+            let copy = resolved(copy);
+            let is_copy = copy != original;
             self.folders.extend((copy != self.top).then_some(copy));
-            if !is_copy || !is_shared {
+            if !is_copy || !is_shared || has_moved {
                 continue;
             }
             let (subpath, identity) = (self.subpath(entry), lasting_identity(entry));
@@ -127,10 +123,10 @@ impl<'a> Sightings<'a> {
         }
     }
 
-    /// Notes the shared `entry` if it was excluded at another path.
-    fn note_moved(&mut self, entry: &Path, is_directory: bool, decision: Decision) {
+    /// Returns whether the shared `entry` was excluded at another path.
+    fn note_moved(&mut self, entry: &Path, is_directory: bool, decision: Decision) -> bool {
         if self.departed.is_empty() {
-            return;
+            return false;
         }
         let subpath = self.subpath(entry);
         let known = self.recognize(&under(&self.top, &subpath));
@@ -145,6 +141,7 @@ impl<'a> Sightings<'a> {
                     }));
             }
         }
+        !known.is_empty()
     }
 
     /// Returns what is remembered of the resolved `entry`.
