@@ -140,13 +140,14 @@ fn an_entry_that_has_left_its_share_is_shared_by_name_with_a_warning() {
 
 #[test]
 fn a_subfolder_gets_the_patterns_of_a_share_only_with_more_than_its_excluded_file() {
-    for (names, expected) in [(&["a.key"][..], 4), (&["a.key", "sheet"], 1)] {
+    for (names, expected) in [(&["a.key"][..], 4), (&["a.key", "sheet"], 2)] {
         let teacher = Home::new();
         let _daemon = node(&teacher, &[]);
         teacher.write("course/a.key", "secret");
         teacher.write("course/sheet", "1");
         bytes(&teacher, &["course", "--exclude=*.key"]);
         teacher.write("other/week/new.key", "4444");
+        teacher.write("course/sheet", "22");
         move_all(&teacher, names, "course", "other/week");
         remove_dir_all(teacher.path("course")).unwrap();
         assert_eq!(bytes(&teacher, &["other"]), expected);

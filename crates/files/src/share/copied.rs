@@ -59,7 +59,8 @@ impl CopyFinder {
     }
 
     /// Returns each folder that has excluded the like of `entry`, with its copy above `entry`. The
-    /// two may be the same folder. An entry that `has_moved` is no evidence by itself.
+    /// two may be the same folder. An entry that `has_moved` is evidence only beside the names of
+    /// the other samples.
     pub(super) fn find<'a>(
         &self,
         entry: &'a Path,
@@ -73,8 +74,15 @@ impl CopyFinder {
                 let original = &self.folders[*number];
                 let copy = entry.ancestors().nth(subpath.components().count())?;
                 let mut samples = original.samples.iter();
-                let is_evidence =
-                    |it: &Sample| has_sample(copy, it) && (it.0 != *subpath || !has_moved());
+                let has_all_names = || {
+                    original
+                        .significant()
+                        .iter()
+                        .all(|it| copy.join(&it.0).exists())
+                };
+                let is_evidence = |it: &Sample| {
+                    has_sample(copy, it) && (it.0 != *subpath || !has_moved() || has_all_names())
+                };
                 (entry.ends_with(subpath) && samples.any(is_evidence))
                     .then_some((&*original.path, copy))
             })
@@ -95,13 +103,18 @@ impl Sampled {
         self.samples.iter().any(|it| has_sample(copy, it))
     }
 
-    /// Returns whether the folder has lost its samples. Hidden ones count only if there are no
-    /// others, because `mv folder/*` leaves them.
+    /// Returns whether the folder has lost its samples.
     fn is_gone(&self) -> bool {
+        let samples = self.significant();
+        !samples.iter().any(|it| has_sample(&self.path, it))
+    }
+
+    /// Returns the samples. Hidden ones count only if there are no others, because `mv folder/*`
+    /// leaves them.
+    fn significant(&self) -> Vec<&Sample> {
         let is_hidden = |it: &&Sample| it.0.as_encoded_bytes().starts_with(b".");
         let (hidden, visible): (Vec<_>, Vec<_>) = self.samples.iter().partition(is_hidden);
-        let samples = if visible.is_empty() { hidden } else { visible };
-        !samples.iter().any(|it| has_sample(&self.path, it))
+        if visible.is_empty() { hidden } else { visible }
     }
 
     /// Returns the subpaths of the entries that were excluded.
