@@ -32,8 +32,8 @@ pub(crate) fn absolute(path: &Path) -> io::Result<PathBuf> {
     std::path::absolute(without_detour(path))
 }
 
-/// Resolves `path` up to its last `..`, if it has one. The folders before that may be renamed later,
-/// or removed by an update.
+/// Resolves `path` up to its last `..`, if it has one. The folders before that may be renamed
+/// later, or removed by an update.
 pub(crate) fn without_detour(path: &Path) -> PathBuf {
     let direct = || {
         // Windows removes `..` here, and so needs no verbatim path.

@@ -95,8 +95,8 @@ impl Files {
 
     /// Puts the file or directory `copy` back as it was before the last update or overwrite, except
     /// for what was edited since. Each further call goes back one more. A kept download stays at
-    /// that version until the next one is published. If the last change went to the bin of a part of the
-    /// copy, the result has the path of that part.
+    /// that version until the next one is published. If the last change went to the bin of a part
+    /// of the copy, the result has the path of that part.
     ///
     /// # Errors
     ///

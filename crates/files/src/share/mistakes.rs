@@ -127,7 +127,8 @@ pub(super) fn warn_of_unused_exceptions(
 }
 
 /// Returns how to share the first entry of `path` that an `exception` matches, and nothing else.
-/// Exact exceptions come in a command of their own, because only then do they [always](merge) apply.
+/// Exact exceptions come in a command of their own, because only then do they [always](merge)
+/// apply.
 fn advice_on(
     exception: &str,
     path: &Path,

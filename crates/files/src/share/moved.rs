@@ -46,8 +46,8 @@ pub(super) fn following_moves(
     Ok((search.extend(folder, patterns)?, lost))
 }
 
-/// Returns whether an entry stays excluded after a move from `old` to `new`. `is_named` tells whether
-/// a pattern without a wildcard has excluded it.
+/// Returns whether an entry stays excluded after a move from `old` to `new`. `is_named` tells
+/// whether a pattern without a wildcard has excluded it.
 pub(super) fn is_followed(
     old: &Path,
     new: &Path,

@@ -90,8 +90,8 @@ impl ShareRequest {
         Ok((request, escapes))
     }
 
-    /// Sets the size, and returns what the walk has seen. `earlier` are the patterns of `path` before
-    /// those of the command.
+    /// Sets the size, and returns what the walk has seen. `earlier` are the patterns of `path`
+    /// before those of the command.
     fn measure<'a>(
         &mut self,
         path: &'a Path,

@@ -156,8 +156,8 @@ impl<'a> Sightings<'a> {
         same.chain(carried.map(|(_, it)| it.clone())).collect()
     }
 
-    /// Returns whether a folder above `subpath` has shared the entry with this `identity`. A share of
-    /// the entry itself counts only for that share.
+    /// Returns whether a folder above `subpath` has shared the entry with this `identity`. A share
+    /// of the entry itself counts only for that share.
     fn is_lifted(&self, identity: &[u8], subpath: &Path) -> bool {
         let parent = under(&self.top, subpath.parent().unwrap_or(subpath));
         let above = LazyCell::new(|| Vec::from_iter(parent.ancestors().flat_map(lasting_identity)));

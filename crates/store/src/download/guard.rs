@@ -2,8 +2,8 @@
 //!
 //! The `.part` of a directory looks like any folder, and users work in it while they wait. So a
 //! file there goes to the bin before it is removed or written over, unless all its bytes are known
-//! to be the sender's. The same holds for the `.part` of a single file. The hidden staging directory of
-//! an update needs no such care.
+//! to be the sender's. The same holds for the `.part` of a single file. The hidden staging
+//! directory of an update needs no such care.
 
 use std::cell::LazyCell;
 use std::collections::BTreeSet;

@@ -1,7 +1,8 @@
 //! The *base* in a journal: the part of a record that an operation changes, as it was before.
 //!
 //! It has the format of a record. Its intents are the old entries, and its undone version is the
-//! version that the operation delivers. A download of a single file delivers no version of the copy.
+//! version that the operation delivers. A download of a single file delivers no version of the
+//! copy.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -103,8 +104,8 @@ impl Record {
             .map(Arc::as_ref)
     }
 
-    /// Describes the file at `subpath` if it is `entry` again. That tells the record of a copy above
-    /// or below that it is no edit.
+    /// Describes the file at `subpath` if it is `entry` again. That tells the record of a copy
+    /// above or below that it is no edit.
     fn restored(&self, subpath: &Path, entry: Option<&Entry>) -> Option<(PathBuf, KnownContent)> {
         let path = under(&self.destination, subpath);
         let content = KnownContent::delivered(&path, entry?)?;
@@ -134,7 +135,8 @@ impl Record {
             Arc::make_mut(&mut self.nodes).extend(Arc::unwrap_or_clone(base.nodes));
             if base.undone.is_some() {
                 self.root = base.root;
-                // What was adopted from a copy above or below needs the origin that relates the two.
+                // What was adopted from a copy above or below needs the origin that relates the
+                // two.
                 if base.root.is_some() || self.entries.is_empty() {
                     self.origin = base.origin;
                 }
