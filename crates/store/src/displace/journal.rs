@@ -13,6 +13,7 @@
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Component, Path, PathBuf};
+use std::time::SystemTime;
 
 use peerglass_core::wire::{FieldReader, put_bytes_field, put_varint_field};
 
@@ -93,6 +94,11 @@ impl Journal {
 
     pub(crate) fn can_be_undone(&self) -> bool {
         !self.steps.contains(&Step::Final)
+    }
+
+    /// Returns the time of the last step.
+    pub(crate) fn modified(&self) -> io::Result<SystemTime> {
+        self.directory.join(JOURNAL).metadata()?.modified()
     }
 
     /// Returns the path of `slot`, if a file is still there.

@@ -143,13 +143,7 @@ impl Bin {
     pub(crate) fn last_change(&self) -> Option<SystemTime> {
         let operations = self.operations().into_iter();
         let mut journals = operations.flat_map(|it| Journal::read(it.1));
-        let last = journals.find(Journal::can_be_undone)?;
-        last.directory
-            .join(JOURNAL)
-            .metadata()
-            .ok()?
-            .modified()
-            .ok()
+        journals.find(Journal::can_be_undone)?.modified().ok()
     }
 
     /// Returns the end of the history so far.

@@ -25,7 +25,7 @@ pub fn expire(bin: &Bin, now: SystemTime) {
     let mut later = 0;
     let (mut bytes, mut is_earlier) = (0, false);
     for journal in journals {
-        let written = fs::metadata(journal.directory.join(JOURNAL)).and_then(|it| it.modified());
+        let written = journal.modified();
         let age = written.ok().and_then(|it| now.duration_since(it).ok());
         let mut binned = journal.steps.iter().filter_map(Step::binned).peekable();
         let has_binned = binned.peek().is_some() && journal.can_be_undone();

@@ -171,12 +171,7 @@ impl Undo<'_> {
     /// Returns the Git repositories of the operation in which the user has worked since. That work
     /// may need any of their files.
     fn changed_repositories(&self) -> io::Result<BTreeSet<PathBuf>> {
-        let ended = self
-            .journal
-            .directory
-            .join(JOURNAL)
-            .metadata()?
-            .modified()?;
+        let ended = self.journal.modified()?;
         let paths = self.journal.steps.iter().flat_map(paths_of);
         let mut changed = BTreeSet::new();
         for repository in BTreeSet::from_iter(paths.filter_map(|it| repository_of(it))) {
