@@ -210,8 +210,14 @@ impl Fetcher<'_> {
         if job.is_text {
             return self.spool(&job, emit).await;
         }
-        let out = out.map(without_detour);
-        let out = out.as_deref();
+        let direct = out.map(without_detour);
+        let (given, out) = (out, direct.as_deref());
+        let emit = &mut |mut delivery: Delivery| {
+            if let Some((direct, given)) = out.zip(given).filter(|(a, b)| a != b) {
+                delivery.fetched.respell(direct, given);
+            }
+            emit(delivery)
+        };
         let job = Box::pin(self.choose(job, out)).await?;
         let why = match out {
             Some(out) if out != Path::new("-") => return self.save(&job, out, emit).await,

@@ -59,6 +59,18 @@ fn a_copy_is_updated_and_undone_by_a_path_through_a_folder_that_the_update_remov
 }
 
 #[test]
+fn a_fetch_reports_its_paths_as_the_output_was_given() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.write("course/sheet", "mine");
+    let (ticket, out) = (field(&shared, "ticket"), "course/../course");
+    let get = ["get", "--json", "--overwrite", ticket, "-o", out];
+    let fetched = run(&pupil, &get).fine().json();
+    assert!(field(&fetched, "path").ends_with(out), "{fetched}");
+    assert!(field(&fetched["changes"][0], "path").ends_with("course/../course/sheet"));
+}
+
+#[test]
 fn one_file_is_overwritten_into_the_bin_of_its_copy_by_any_path() {
     let (teacher, pupil) = (Home::new(), Home::new());
     teacher.write("course/week/task", "task");

@@ -1,7 +1,7 @@
 //! [`Fetched`]: the result of a fetch.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use peerglass_store::Cid;
 use serde::Serialize;
@@ -74,6 +74,23 @@ impl Fetched {
             cid: cid.to_string(),
             path: path.display().to_string(),
             ..Self::default()
+        }
+    }
+
+    /// Makes the paths begin with the output as it was `given`, instead of its `direct` path.
+    /// Programs compare them with their argument.
+    pub(super) fn respell(&mut self, direct: &Path, given: &Path) {
+        let given = std::path::absolute(given).unwrap_or_else(|_| given.to_owned());
+        let [from, to] = [direct, &given].map(|it| PathBuf::from_iter(it.components()));
+        let [from, to] = [from, to].map(|it| it.display().to_string());
+        let changes = self.changes.iter_mut();
+        let changes = changes.flat_map(|it| [&mut it.path].into_iter().chain(&mut it.other));
+        let left_out = self.left_out.iter_mut().map(|it| &mut it.path);
+        for path in changes.chain(left_out).chain([&mut self.path]) {
+            // The root ends with the separator that the rest needs.
+            if let Some(rest) = path.strip_prefix(from.trim_end_matches('/')) {
+                *path = format!("{to}{rest}");
+            }
         }
     }
 
