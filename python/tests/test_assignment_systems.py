@@ -18,7 +18,16 @@ import peerglass as pg
 import pytest
 from assignments import ECHO, append
 from peerglass import PeerglassError, _native, _platform
-from peerglass.assignment import _gradebook, _limits, _notebook, _runner, _system, command, layout
+from peerglass.assignment import (
+    _gradebook,
+    _limits,
+    _notebook,
+    _runner,
+    _session,
+    _system,
+    command,
+    layout,
+)
 from peerglass.assignment._causes import Cause, Failure
 from peerglass.assignment._jobs import Job, Result
 from peerglass.assignment.attempt import attempt
@@ -94,6 +103,28 @@ def test_an_expiry_that_python_discards_still_fails_the_test(
     monkeypatch.setattr(_platform, "MACOS", is_macos)
     result = _runner.run(Job(str(blank), None, TEST, None, 1), notebook)
     assert not result.has_passed and result.says.startswith("timed out")
+
+
+@pytest.mark.parametrize("grade", [in_kernel, submitted])
+def test_a_limit_does_not_interrupt_the_clean_up(
+    blank: Path, monkeypatch: pytest.MonkeyPatch, grade: Callable[..., Result]
+) -> None:
+    expiries, own_modules = list[Failure](), _session._own_modules
+
+    @contextmanager
+    def slow_to_forget(*arguments: object) -> Iterator[None]:
+        with own_modules(*arguments):
+            yield
+            expiries.append(_limits.too_long(10))
+            time.sleep(0.5)  # Limits are checked at least five times a second.
+
+    def stalled(*_: object, grace: int) -> _limits.Check:
+        # The other check only kills the solution's process, and raises nothing.
+        return lambda: expiries.pop() if expiries and grace == 1 else None
+
+    monkeypatch.setattr(_limits, "stalled", stalled)
+    monkeypatch.setattr(_session, "_own_modules", slow_to_forget)
+    assert grade(blank, "cx.send(sender, message)").has_passed
 
 
 def test_time_is_counted_only_since_the_last_progress(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,7 +9,7 @@ import io
 import os
 import sys
 import unittest
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -38,11 +38,16 @@ class Session:
         self.failures: list[Failure] = []
         self.printed = ""
 
-    def run(self, solution: ModuleType | None, namespace: _failure.Namespace) -> None:
-        """Runs pytest, with `solution` as the module of that name if it is given."""
+    def run(
+        self,
+        solution: ModuleType | None,
+        namespace: _failure.Namespace,
+        limited: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext,
+    ) -> None:
+        """Runs pytest within `limited`, with `solution` as the module of that name if given."""
         self._namespace = namespace
         with self._environment(solution), contextlib.redirect_stdout(io.StringIO()):
-            with contextlib.redirect_stderr(io.StringIO()) as errors:
+            with contextlib.redirect_stderr(io.StringIO()) as errors, limited():
                 code = pytest.main(self._arguments(), plugins=[self])
         is_done = self._has_passed or self._nodeid is None
         if not self.failures and not (is_done and code == pytest.ExitCode.OK):

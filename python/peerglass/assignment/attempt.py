@@ -16,6 +16,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from types import FrameType, ModuleType
 
@@ -61,17 +62,18 @@ def attempt(job: Job, scratch: Path, notebook: ModuleType | None = None) -> Resu
     # A second more lets the solution's process expire first: it knows the line.
     is_stalled = _limits.stalled(seconds, _limits.progress, grace=1)
     is_overworked = _limits.counted(_limits.CALLS * times())
+    # A limit raises at any line, so it must not apply to code that cleans up.
+    limited = partial(_limits.enforced, lambda: is_overworked() or is_stalled(), expire)
     try:
-        with (
-            _entropy.seeded("test"),
-            _limits.enforced(lambda: is_overworked() or is_stalled(), expire),
-        ):
+        with _entropy.seeded("test"):
             if job.solution is None:
-                session.run(notebook or _placeholder(), namespace)
+                session.run(notebook or _placeholder(), namespace, limited)
             else:
                 with _confined(job, scratch, seconds, session) as client:
-                    result.is_exposed = client.serve() != ["return", False]
-                    session.run(client.load(), namespace)
+                    with limited():
+                        result.is_exposed = client.serve() != ["return", False]
+                        solution = client.load()
+                    session.run(solution, namespace, limited)
     except (Exception, FatalError) as why:
         session.failures.append(_failure.of_test(why, namespace, folder))
     if overworked := is_overworked():
