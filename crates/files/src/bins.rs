@@ -11,6 +11,7 @@ use peerglass_store::update::{self, Bin, Displaced, Mark, Records, expire};
 use serde::{Deserialize, Serialize};
 
 use crate::change::Change;
+use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::hint::Hint;
 use crate::output_paths::is_same_path;
@@ -161,9 +162,18 @@ pub(crate) fn undo(store: &DiskStore, saved: &Saved, copy: &Path) -> Result<Undo
     })
 }
 
-/// Deletes the bin of `copy`, and returns what it held.
-pub(crate) fn empty(copy: &Path) -> Result<Binned, Error> {
+/// Deletes the bin of `copy`, and returns what it held. The bins of downloads inside it stay,
+/// because the user may not have meant their files.
+pub(crate) fn empty(dir: &DataDir, copy: &Path) -> Result<Binned, Error> {
     let bin = Bin::of(copy);
+    let parts = Records::new(dir.path()).below(&resolved(copy));
+    for part in parts.iter().filter(|it| Bin::of(it).size().0 > 0) {
+        let empty = Hint::new("clean").flag("--bin", part);
+        let part = name(part);
+        (dir.reporter).info(format_args!(
+            "{part} has a bin of its own: `{empty}` deletes it"
+        ));
+    }
     let doing = || format!("empty the bin of {}", name(copy));
     if bin.directory().is_none() {
         let why = "it has none: give the path of the download, which `peerglass clean` lists";

@@ -10,6 +10,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
+use peerglass_core::wire::{FieldReader, put_bytes_field};
 use peerglass_store::download::Reason;
 use peerglass_store::update::{
     Bin, Change, Origin, Outcome, Records, Tree, Undone, Update, UpdateError, Walk, undo,
@@ -167,6 +168,39 @@ fn a_moved_folder_is_renamed_unread_and_only_new_blocks_are_fetched() {
     let roots = term.world.store.roots().unwrap();
     assert_eq!(Vec::from_iter(roots.iter().map(|it| it.cid)), [root]);
     assert!(term.world.store.problem_for_others(&root).is_none());
+}
+
+#[test]
+fn a_record_of_version_0_1_4_is_found_although_it_names_the_copy_indirectly() {
+    for spelling in ["out/week/..", "link"] {
+        let term = Term::new();
+        write(&term.sender(), "week/task", "first");
+        term.download(term.publish());
+        symlink("out", term.out.with_file_name("link")).unwrap();
+        let directory = term.world.store.dir().join("download-records");
+        let file = directory.read_dir().unwrap().next().unwrap().unwrap();
+        let bytes = fs::read(file.path()).unwrap();
+        fs::remove_file(file.path()).unwrap();
+
+        // That version wrote the destination as it was given, and no history.
+        let mut old = b"peerglass-download-record 1\n".to_vec();
+        let mut fields = FieldReader::new(&bytes[old.len()..bytes.len() - 32]);
+        let destination = term.out.with_file_name(spelling);
+        put_bytes_field(&mut old, 1, destination.as_os_str().as_encoded_bytes());
+        while let Some((number, value)) = fields.next().unwrap() {
+            if (2..=6).contains(&number) {
+                put_bytes_field(&mut old, number, value.bytes().unwrap());
+            }
+        }
+        old.extend(HashKind::Blake3.digest(&old));
+        fs::write(directory.join("0".repeat(32)), old).unwrap();
+
+        assert!(!term.records().claim(&term.out).is_empty(), "{spelling}");
+        write(&term.sender(), "week/task", "the second");
+        let outcome = term.update(term.publish());
+        assert_eq!(changes(&outcome), [("week/task", Change::Replaced)]);
+        assert_eq!(directory.read_dir().unwrap().count(), 1);
+    }
 }
 
 #[test]

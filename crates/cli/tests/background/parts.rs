@@ -153,28 +153,73 @@ fn what_is_undone_or_overwritten_by_another_path_is_no_edit_of_the_copy() {
 
 #[test]
 fn an_undo_of_a_copy_begins_with_the_part_that_was_overwritten_last() {
+    for (part, out, copy) in [
+        ("week", "course/week", "course"),
+        ("week", "course/week", "renamed"),
+        ("week/task", "link/", "renamed"),
+    ] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        teacher.write("course/week/task", "task");
+        let (_daemon, shared) = publish_to(&teacher, &pupil);
+        pupil.fetch(&shared, "course");
+        std::os::unix::fs::symlink("course/week", pupil.path("link")).unwrap();
+        teacher.write("course/sheet", "the second week");
+        update(&teacher, &pupil, "course");
+        pupil.write("course/week/task", "mine");
+        let shared = share(&teacher, &["course"]).fine().json();
+        let ticket = field(&shared, "ticket");
+        run(&pupil, &["get", ticket, part, "--overwrite", "-o", out]).fine();
+        std::fs::rename(pupil.path("course"), pupil.path(copy)).unwrap();
+        for sheet in ["the second week", "week 1"] {
+            pupil.run(&["undo", copy]).fine();
+            assert_eq!(pupil.text(&format!("{copy}/week/task")), "mine");
+            assert_eq!(pupil.text(&format!("{copy}/sheet")), sheet);
+        }
+    }
+}
+
+#[test]
+fn an_update_removes_a_withdrawn_file_that_only_a_part_has_brought() {
     let (teacher, pupil) = (Home::new(), Home::new());
     teacher.write("course/week/task", "task");
     let (_daemon, shared) = publish_to(&teacher, &pupil);
     pupil.fetch(&shared, "course");
+    teacher.write("course/week/draft", "draft");
+    let shared = share(&teacher, &["course"]).fine().json();
+    let ticket = field(&shared, "ticket");
+    run(
+        &pupil,
+        &["get", ticket, "week", "--update", "-ocourse/week"],
+    )
+    .fine();
+    std::fs::remove_file(teacher.path("course/week/draft")).unwrap();
+    update(&teacher, &pupil, "course");
+    assert!(tree(&pupil.path("course/week")) == tree(&teacher.path("course/week")));
+    pupil.run(&["undo", "course"]).fine();
+    assert_eq!(pupil.text("course/week/draft"), "draft");
+}
+
+#[test]
+fn emptying_the_bin_of_a_copy_names_the_bin_of_a_part_and_leaves_it() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    pupil.write("course/week/task", "mine");
+    let ticket = field(&shared, "ticket");
+    run(
+        &pupil,
+        &["get", ticket, "week", "--overwrite", "-ocourse/week"],
+    )
+    .fine();
+    let says = "week has a bin of its own";
+    pupil.run(&["clean", "--bin", "course"]).fails(3, &[says]);
     teacher.write("course/sheet", "the second week");
     update(&teacher, &pupil, "course");
-    pupil.write("course/week/task", "mine");
-    let shared = share(&teacher, &["course"]).fine().json();
-    let part = [
-        "get",
-        field(&shared, "ticket"),
-        "week",
-        "--overwrite",
-        "-o",
-        "course/week",
-    ];
-    run(&pupil, &part).fine();
-    for sheet in ["the second week", "week 1"] {
-        pupil.run(&["undo", "course"]).fine();
-        assert_eq!(pupil.text("course/week/task"), "mine");
-        assert_eq!(pupil.text("course/sheet"), sheet);
-    }
+    let cleaned = pupil.run(&["clean", "--bin", "course"]).fine();
+    assert!(cleaned.err.contains(says), "{cleaned:?}");
+    pupil.run(&["undo", "course"]).fine();
+    assert_eq!(pupil.text("course/week/task"), "mine");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use peerglass_store::update::{Bin, Mark, Records};
 use super::{Files, push_to};
 use crate::bins::{self, Binned, Undone};
 use crate::copies::{Cleaned, Retrieved, Stored, dispatch, retrieve};
-use crate::error::{Code, Error};
+use crate::error::{Code, Error, While};
 use crate::limits::{Quota, Usage};
 use crate::options::get::GetOptions;
 use crate::output_paths::absolute;
@@ -103,10 +103,7 @@ impl Files {
     /// Fails with [`NotFound`](crate::ErrorKind::NotFound) if there is nothing to undo.
     pub async fn undo(&self, copy: impl AsRef<Path>) -> Result<Undone, Error> {
         let copy = copy.as_ref();
-        let copy = absolute(copy).map_err(|_| {
-            let why = "the path is empty, or the working directory is gone: give the full path";
-            Error::new(Code::Usage, format!("undo a change of {}", name(copy)), why)
-        })?;
+        let copy = absolute(copy).blaming_input(|| format!("undo a change of {}", name(copy)))?;
         let undo = move |files: &Files| {
             let part = Records::new(files.dir.path()).last_changed_part(&copy);
             dispatch(
@@ -125,7 +122,8 @@ impl Files {
     /// Fails with [`NotFound`](crate::ErrorKind::NotFound) if `copy` has no bin.
     pub async fn empty_bin(&self, copy: impl AsRef<Path>) -> Result<Binned, Error> {
         let copy = copy.as_ref().to_owned();
-        self.blocking(move |_| bins::empty(&copy)).await
+        self.blocking(move |files| bins::empty(&files.dir, &copy))
+            .await
     }
 
     /// Removes the blocks that no share or copy needs, and the expired files in bins.

@@ -158,14 +158,14 @@ impl Files {
             return None;
         }
         let (records, target) = (Records::new(self.dir.path()), request.target.path());
-        let outer = target.ancestors().skip(1).find(|folder| {
-            let record = records.claim(folder);
+        let outer = records.above(&target).find(|record| {
             let origin = record.origin();
             let names = origin.name.as_ref().zip(published.as_ref());
             let may_be_same = names.is_none_or(|(earlier, (_, name))| earlier == name);
             root.is_some_and(|it| record.is_of(&it))
                 || sender.is_some() && origin.sender == sender && may_be_same
         })?;
+        let outer = outer.destination();
         let unshare = Hint::new("unshare").arg(&target);
         let keep = Hint::new("get").switch("--keep").switch("--update");
         let keep = keep.arg(&request.source).flag("-o", outer);

@@ -198,7 +198,7 @@ impl Policy {
         blocking(move || {
             let file = Some(own.copy()).filter(|it| overwrite && it.is_file());
             let (around, base) = file.and_then(|it| policy.records.copy_with(it)).unzip();
-            let bin = around.map_or(own, |it| Bin::of(&it));
+            let bin = around.unwrap_or(own);
             Ok((BinWatch::new(bin, policy.records, &policy.reporter), base))
         })
         .await
@@ -222,13 +222,7 @@ impl Policy {
         } = self.clone();
         blocking(move || {
             records.add_related(&mut record, &origin, &tree);
-            if record.is_empty() && !is_vacant(&out) {
-                reporter.info(format_args!(
-                    "there is no record of an earlier download to {}: nothing in it is removed, \
-                     and each file that differs is kept beside the new one",
-                    name(&out)
-                ));
-            }
+            let is_unrecorded = record.is_empty() && !is_vacant(&out);
             let mut meter = None;
             let progress = &mut |done, total| {
                 meter.get_or_insert_with(|| reporter.meter(Stage::Comparing, total))(done, total);
@@ -236,6 +230,13 @@ impl Policy {
             };
             let update = Update::plan(&store, &out, tree, origin, record, progress);
             let update = update.map_err(|why| failed(&out, why))?;
+            if is_unrecorded {
+                reporter.info(format_args!(
+                    "there is no record of an earlier download to {}: nothing in it is removed, \
+                     and each file that differs is kept beside the new one",
+                    name(&out)
+                ));
+            }
             if let Some(doubt) = update.doubt() {
                 doubt::raise(doubt, &out, is_unattended, &reporter)?;
             }

@@ -60,17 +60,15 @@ pub(super) fn raise(
 /// same sender. The user may have run it in the copy. It blocks.
 pub(super) fn warn_of_nesting(out: &Path, policy: &Policy) {
     let Origin { sender, part, .. } = &policy.origin;
-    let is_from_sender =
-        |folder: &&Path| policy.records.load(&folder.join("")).origin().sender == *sender;
     if sender.is_some()
         && part.as_deref() == Some("")
-        && let Some(outer) = out.ancestors().skip(1).find(is_from_sender)
+        && let Some(outer) = (policy.records.above(out)).find(|it| it.origin().sender == *sender)
     {
         policy.reporter.warn(format_args!(
             "{} is a new copy inside an earlier download: only if both are the same folder, delete \
              the new copy, and give {} to -o",
             name(out),
-            word(outer)
+            word(outer.destination())
         ));
     }
 }

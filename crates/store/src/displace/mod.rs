@@ -41,8 +41,6 @@ const OPERATION: &str = "";
 #[derive(Clone, Debug)]
 pub struct Bin {
     copy: PathBuf,
-    /// The path by which the user has named the copy. It may be a link to it.
-    given: PathBuf,
 }
 
 /// A position in the history of a bin.
@@ -72,8 +70,8 @@ impl Bin {
         // With a trailing slash, a link stands for the directory that it leads to.
         let is_indirect = given.file_name().is_none() || given.is_symlink() && is_directory(copy);
         let resolved = is_indirect.then(|| given.canonicalize().ok()).flatten();
-        let copy = resolved.unwrap_or_else(|| given.clone());
-        Self { copy, given }
+        let copy = resolved.unwrap_or(given);
+        Self { copy }
     }
 
     /// Returns the absolute path of the copy.

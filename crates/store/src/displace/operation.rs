@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::{Bin, JOURNAL, Journal, OPERATION, Step, remove_empty};
 use crate::error::IoContext;
-use crate::paths::{exists, is_directory, make_parents, under};
+use crate::paths::{exists, is_directory, make_parents, under, with_resolved_parent};
 use crate::platform::{free_space, rename, rename_new};
 use crate::{Stamp, StorageError, private};
 
@@ -287,9 +287,14 @@ impl Operation {
     }
 
     fn subpath(&self, path: &Path) -> io::Result<PathBuf> {
-        // `copy/week/..` begins with `copy` too.
-        let subpath = path.strip_prefix(&self.bin.given);
-        let subpath = subpath.or(path.strip_prefix(&self.bin.copy));
+        // `copy/week/../sheet` begins with `copy` too.
+        if let Ok(subpath) = path.strip_prefix(&self.bin.copy)
+            && subpath.iter().all(|it| it != "..")
+        {
+            return Ok(subpath.to_owned());
+        }
+        let [path, copy] = [path, &self.bin.copy].map(with_resolved_parent);
+        let subpath = path.strip_prefix(copy);
         subpath.map(Path::to_owned).map_err(io::Error::other)
     }
 }

@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::SystemTime;
 
 use super::origin::Origin;
 use super::scan::KnownContent;
@@ -71,6 +72,12 @@ impl Record {
         self.root == Some(*root)
             && top.zip(found).is_some_and(is_same)
             && !(self.destination.is_dir() && self.remaining_names().is_empty())
+    }
+
+    /// Returns the path of the copy, without symbolic links.
+    #[must_use]
+    pub fn destination(&self) -> &Path {
+        &self.destination
     }
 
     /// Returns the source of the version that was delivered last.
@@ -165,6 +172,10 @@ impl Record {
         self.identity = lasting_identity(&self.destination);
         self.nodes = Arc::new(tree.nodes.clone());
         self.save()
+    }
+
+    pub(super) fn saved_at(&self) -> Option<SystemTime> {
+        self.file.metadata().and_then(|it| it.modified()).ok()
     }
 
     pub(super) fn save(&self) -> Result<(), StorageError> {

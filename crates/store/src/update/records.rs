@@ -17,7 +17,7 @@ use super::record_format::{read_destination, read_identity, read_root};
 use crate::displace::Bin;
 use crate::fields::path_bytes;
 use crate::own::{RECORDS, STAGING};
-use crate::paths::{hidden_beside, with_resolved_parent, with_suffix};
+use crate::paths::{hidden_beside, resolved, with_resolved_parent, with_suffix};
 use crate::platform::{lasting_identity, rename_new};
 use crate::{Cid, HashKind, StorageError, private};
 
@@ -57,7 +57,8 @@ impl Records {
         self.load(out)
     }
 
-    /// If a copy was moved to `out`, moves its record and its bin there too.
+    /// If a copy was moved to `out`, moves its record and its bin there too, and those of the
+    /// copies inside it.
     pub(super) fn follow(&self, out: &Path) {
         if let Some(moved) = self.moved_to(out) {
             let earlier = self.load(out);
@@ -66,7 +67,13 @@ impl Records {
                 let unused = self.unused_beside(&earlier.destination);
                 self.relocate(earlier, &unused);
             }
+            let parts = self.below(&moved.destination);
+            let subpaths = parts
+                .iter()
+                .flat_map(|it| it.strip_prefix(&moved.destination));
+            let parts = Vec::from_iter(subpaths.map(|it| out.join(it)));
             self.relocate(moved, out);
+            parts.iter().for_each(|it| self.follow(it));
         }
     }
 
@@ -98,18 +105,6 @@ impl Records {
     #[must_use]
     pub fn version(&self, out: &Path) -> Option<Cid> {
         read_root(&self.empty(out).file)
-    }
-
-    /// Returns the nearest copy above the absolute `path` to which that entry was delivered, and
-    /// the base of an operation that overwrites it.
-    #[must_use]
-    pub fn copy_with(&self, path: &Path) -> Option<(PathBuf, Vec<u8>)> {
-        path.ancestors().skip(1).find_map(|up| {
-            // The path may lead through a link to the copy.
-            let copy = up.join("");
-            let (record, subpath) = (self.load(&copy), path.strip_prefix(up).ok()?);
-            (record.entries.contains_key(subpath)).then(|| (copy, record.base_at(subpath)))
-        })
     }
 
     /// Makes `bin` known to [`Records::prune`], although its copy may be no download.
@@ -152,7 +147,19 @@ impl Records {
             return None;
         }
         let mut same = self.files().filter(is_same).filter_map(Record::read);
-        same.find(|it| lasting_identity(&it.destination) != identity)
+        let moved = same.find(|it| lasting_identity(&it.destination) != identity);
+        moved.or_else(|| self.misfiled(&here))
+    }
+
+    /// Returns a record of the same copy that is newer than `here`. Version 0.1.4 filed one under
+    /// the path that it was given, such as `copy/week/..` or `link/`, and without an identity.
+    fn misfiled(&self, here: &Record) -> Option<Record> {
+        let leads_here = |it: PathBuf| it != here.destination && resolved(&it) == here.destination;
+        let files = self.files().filter(|it| read_identity(it).is_none());
+        let files = files.filter(|it| read_destination(it).is_some_and(leads_here));
+        let records = files.filter_map(Record::read).filter(|it| !it.is_empty());
+        let newest = records.max_by_key(Record::saved_at)?;
+        (newest.saved_at() > here.saved_at()).then_some(newest)
     }
 
     fn unused_beside(&self, path: &Path) -> PathBuf {

@@ -3,17 +3,44 @@
 
 use std::cell::LazyCell;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
 
 use super::origin::Origin;
 use super::record::Record;
 use super::records::Records;
 use crate::displace::Bin;
-use crate::paths::{exists, resolved, under};
+use crate::paths::{exists, resolved, under, with_resolved_parent};
 use crate::tree::Tree;
 
 impl Records {
+    /// [Claims](Records::claim) the records of the copies that `path` is inside, nearest first.
+    pub fn above(&self, path: &Path) -> impl Iterator<Item = Record> {
+        let path = with_resolved_parent(path);
+        let folders = Vec::from_iter(path.ancestors().skip(1).map(resolved));
+        let records = folders.into_iter().map(|it| self.claim(&it));
+        records.filter(|it| !it.is_empty())
+    }
+
+    /// Returns the destinations inside `copy`.
+    #[must_use]
+    pub fn below(&self, copy: &Path) -> BTreeSet<PathBuf> {
+        let is_below = |it: &PathBuf| it != copy && it.starts_with(copy);
+        BTreeSet::from_iter(self.destinations().filter(is_below))
+    }
+
+    /// Returns the bin of the nearest copy to which the entry at `path` was delivered, and the base
+    /// of an operation that overwrites it.
+    #[must_use]
+    pub fn copy_with(&self, path: &Path) -> Option<(Bin, Vec<u8>)> {
+        let path = with_resolved_parent(path);
+        self.above(&path).find_map(|it| {
+            let subpath = path.strip_prefix(&it.destination).ok()?;
+            let has_it = it.entries.contains_key(subpath);
+            has_it.then(|| (Bin::of(&it.destination), it.base_at(subpath)))
+        })
+    }
+
     /// Adds to `record` what the sender of `origin` has since delivered to the same files, through a
     /// copy above or below. An update to `tree` would otherwise take them for the user's edits.
     pub fn add_related(&self, record: &mut Record, origin: &Origin, tree: &Tree) {
@@ -23,19 +50,27 @@ impl Records {
             .destinations()
             .filter(|it| *it != here && is_related(it));
         let mut others = Vec::from_iter(paths.map(|it| self.load(&it)));
+        // A path that the new version lacks may be of another share, and must not be removed.
+        let is_offered = |path: &PathBuf| tree.get(path).is_some();
         // The first version of each file counts.
         others.sort_by_cached_key(|it| Reverse(it.saved_at()));
         for other in &others {
             if let Ok(subpath) = here.strip_prefix(&other.destination)
                 && is_part(&other.origin, subpath, origin)
             {
-                record.add_from(other, tree, |it| {
-                    Some(it.strip_prefix(subpath).ok()?.into())
+                record.add_from(other, |it| {
+                    Some(it.strip_prefix(subpath).ok()?.into()).filter(is_offered)
                 });
             } else if let Ok(subpath) = other.destination.strip_prefix(&here)
                 && is_part(origin, subpath, &other.origin)
             {
-                record.add_from(other, tree, |it| Some(under(subpath, it)));
+                let is_same_share = other.entries.iter().any(|(path, old)| {
+                    let new = tree.get(&under(subpath, path));
+                    old.bytes() > 0 && new.is_some_and(|new| new.cid == old.cid)
+                });
+                record.add_from(other, |it| {
+                    Some(under(subpath, it)).filter(|it| is_same_share || is_offered(it))
+                });
             }
         }
     }
@@ -43,11 +78,10 @@ impl Records {
     /// Returns the part of `copy` that has been changed by its own path after all other changes.
     #[must_use]
     pub fn last_changed_part(&self, copy: &Path) -> Option<PathBuf> {
+        self.follow(copy);
         let outer = LazyCell::new(|| self.load(copy));
         let (here, since) = (resolved(copy), Bin::of(copy).last_change());
-        let below = self
-            .destinations()
-            .filter(|it| *it != here && it.starts_with(&here));
+        let below = self.below(&here).into_iter();
         let changed = below.map(|it| (Bin::of(&it).last_change(), it));
         let is_its_part = |path: &Path| {
             let subpath = path.strip_prefix(&here).unwrap_or(path);
@@ -60,16 +94,10 @@ impl Records {
 
 impl Record {
     /// Adds the entries of `other`, whose paths `translate` into those of this record.
-    fn add_from(
-        &mut self,
-        other: &Self,
-        tree: &Tree,
-        translate: impl Fn(&Path) -> Option<PathBuf>,
-    ) {
+    fn add_from(&mut self, other: &Self, translate: impl Fn(&Path) -> Option<PathBuf>) {
         let is_later = other.saved_at() >= self.saved_at();
         for (theirs, entry) in &other.entries {
-            // A path that the new version lacks may be of another share, and must not be removed.
-            let Some(path) = translate(theirs).filter(|it| tree.get(it).is_some()) else {
+            let Some(path) = translate(theirs) else {
                 continue;
             };
             // An undo or a selection saves this record without having looked at every file.
@@ -91,10 +119,6 @@ impl Record {
                 self.intents.entry(path).or_insert(Some(entry.clone()));
             }
         }
-    }
-
-    fn saved_at(&self) -> Option<SystemTime> {
-        self.file.metadata().and_then(|it| it.modified()).ok()
     }
 }
 
