@@ -45,7 +45,7 @@ use crate::diagnosis::explain_fetch;
 use crate::error::{Code, Error, While};
 use crate::node::{Launcher, Lease};
 use crate::options::get::Seeding;
-use crate::output_paths::{is_folder, make_folder, output_exists, without_detour};
+use crate::output_paths::{absolute, is_folder, make_folder, output_exists, without_detour};
 use crate::patterns::Patterns;
 use crate::piped::{MAX_TEXT, text_too_long};
 use crate::report::{Emit, Progress, Stage};
@@ -209,6 +209,9 @@ impl Fetcher<'_> {
     ) -> Result<Reply, Error> {
         if job.is_text {
             return self.spool(&job, emit).await;
+        }
+        if out.is_none_or(|it| it.is_relative() && it != Path::new("-")) {
+            absolute(Path::new(".")).while_doing(|| job.doing.clone())?;
         }
         let direct = out.map(without_detour);
         let (given, out) = (out, direct.as_deref());

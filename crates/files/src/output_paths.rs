@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use peerglass_store::internal::{is_system_entry, under};
+use peerglass_store::update::UpdateError;
 
 use crate::error::{Code, Error, While};
 use crate::text::name;
@@ -29,7 +30,12 @@ pub(crate) fn is_same_path(one: &Path, other: &Path) -> bool {
 
 /// Makes `path` absolute, [without `..`](without_detour).
 pub(crate) fn absolute(path: &Path) -> io::Result<PathBuf> {
-    std::path::absolute(without_detour(path))
+    std::path::absolute(without_detour(path)).map_err(|why| match why.kind() {
+        io::ErrorKind::NotFound => io::Error::other(
+            "the working directory is gone: change to another one, or give the full path",
+        ),
+        _ => why,
+    })
 }
 
 /// Resolves `path` up to its last `..`, if it has one. The folders before that may be renamed
@@ -79,6 +85,10 @@ pub(crate) fn make_folder(folder: &Path) -> Result<(), Error> {
 /// Explains which flags help when other content is at the output path. `is_folder` describes the
 /// content that was to go there.
 pub(crate) fn output_exists(path: &Path, is_folder: bool, overwrite: bool) -> String {
+    let entry = PathBuf::from_iter(path.components());
+    if is_folder && entry.is_symlink() && entry.is_dir() {
+        return UpdateError::Link(entry).to_string();
+    }
     let is_other_kind = path.exists() && is_folder != path.is_dir();
     let or = match (overwrite || is_other_kind, path.is_dir()) {
         (false, false) => ", or replace it with --overwrite",

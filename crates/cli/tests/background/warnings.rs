@@ -53,15 +53,62 @@ fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
         // The second time, the exceptions are saved already.
         for _ in 0..2 {
             let arguments = ["course", "--exclude=!/key/*/a", "--exclude", pattern];
-            let said = share(&teacher, &arguments).err;
-            let (_, advice) = said.split_once("share with only").unwrap();
-            let steps = advice.lines().next().unwrap().split(", and then with only");
-            let bytes = Vec::from_iter(steps.map(|flags| {
-                let command = format!("peerglass share --json --network private course{flags}");
-                teacher.shell(&command).end().fine().json()["bytes"].clone()
-            }));
-            assert_eq!(bytes, [0, 1], "{pattern}");
+            assert_eq!(follow_advice(&teacher, &arguments), [0, 1], "{pattern}");
         }
+    }
+}
+
+#[test]
+fn the_advice_for_exceptions_shares_all_that_they_match() {
+    for exceptions in [&["!/key/a1", "!/key/sub/a2"][..], &["!a?"]] {
+        let teacher = Home::new();
+        let _daemon = node(&teacher, &[]);
+        teacher.write("course/key/a1", "1");
+        teacher.write("course/key/sub/a2", "22");
+        teacher.write("course/key/sub/b", "secret");
+        let mut arguments = vec!["course", "--exclude=/key/"];
+        arguments.extend(exceptions.iter().flat_map(|it| ["--exclude", it]));
+        assert_eq!(follow_advice(&teacher, &arguments), [0, 3]);
+    }
+}
+
+/// Shares `course`, and then again as each warning says. Returns the sizes of these later shares.
+fn follow_advice(teacher: &Home, arguments: &[&str]) -> Vec<u64> {
+    let said = share(teacher, arguments).err;
+    let advice = said.lines().flat_map(|it| it.split_once("share with only"));
+    let steps = advice.flat_map(|(_, it)| it.split(", and then with only"));
+    Vec::from_iter(steps.map(|flags| {
+        let command = format!("peerglass share --json --network private course{flags}");
+        let shared = teacher.shell(&command).end().fine().json();
+        shared["bytes"].as_u64().unwrap()
+    }))
+}
+
+#[test]
+fn a_link_to_a_copy_is_refused_as_a_link() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    std::os::unix::fs::symlink("course", pupil.path("link")).unwrap();
+    teacher.write("course/sheet", "the second week");
+    let shared = share(&teacher, &["course"]).fine().json();
+    for flag in ["--yes", "--update", "--overwrite"] {
+        let refused = run(&pupil, &["get", field(&shared, "ticket"), "-olink", flag]);
+        assert!(!refused.err.contains("no record"), "{refused:?}");
+        refused.fails(1, &["link is a symbolic link: give the path"]);
+    }
+}
+
+#[test]
+fn a_working_directory_that_is_gone_is_named_as_the_cause() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    let get = format!("get --network private {}", field(&shared, "ticket"));
+    let commands = ["", "-o x", "-o . --update", "--keep"].map(|it| format!("{get} {it}"));
+    for command in commands.iter().chain(&["undo .".to_owned()]) {
+        let script = format!("mkdir gone; cd gone; rmdir ../gone; peerglass {command}");
+        let ended = pupil.shell(&script).end();
+        assert!(ended.err.contains("working directory is gone"), "{ended:?}");
     }
 }
 

@@ -1,18 +1,23 @@
 //! Finds mistakes in exclude patterns before anything is served, because a mistaken pattern
 //! discloses the files that it was meant for.
 
+use std::collections::BTreeSet;
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use peerglass_core::internal::escape::word;
 
 use super::excludes::{INCLUDE_ALL, NAMED, merge};
-use super::walk::find_entry;
+use super::walk::find_entries;
 use crate::error::{Code, Error};
 use crate::options::share::ShareOptions;
 use crate::patterns::{check_excludes, excluder, is_anchored, is_exact, is_negation, literal};
 use crate::report::Reporter;
 use crate::stores::resolved;
 use crate::text::name;
+
+/// The maximum number of entries that the advice for one exception lifts.
+const MAX_LIFTED: usize = 20;
 
 /// Checks the patterns of `options` against `paths`, which were shared with the `known` ones.
 pub(super) fn check(
@@ -78,19 +83,20 @@ fn location(path: &Path) -> PathBuf {
 /// another reason.
 fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
     for path in paths {
-        if first_match(path, pattern)?.is_some() {
+        if !matches_of(path, pattern, 1)?.is_empty() {
             return Ok(true);
         }
     }
     Ok(false)
 }
 
-fn first_match(path: &Path, pattern: &str) -> Result<Option<PathBuf>, Error> {
-    find_entry(path, |_, _| false, excluder(path, &[pattern.to_owned()])?)
+fn matches_of(path: &Path, pattern: &str, most: usize) -> Result<Vec<PathBuf>, Error> {
+    let matches = excluder(path, &[pattern.to_owned()])?;
+    find_entries(path, most, |_, _| false, matches)
 }
 
-/// Warns of each exception among the patterns `given` that neither lifts one of the `earlier`
-/// patterns, nor brings an excluded entry of `path` back.
+/// Warns of the exceptions among the patterns `given` that neither lift one of the `earlier`
+/// patterns, nor bring an excluded entry of `path` back.
 pub(super) fn warn_of_unused_exceptions(
     path: &Path,
     earlier: &[String],
@@ -99,6 +105,8 @@ pub(super) fn warn_of_unused_exceptions(
 ) -> Result<(), Error> {
     let mut exclusions = [earlier, given].concat();
     exclusions.retain(|it| !is_negation(it));
+    let excludes = excluder(path, &merge(earlier, given))?;
+    let (mut blocked, mut advice) = (Vec::new(), Advice::default());
     for exception in given
         .iter()
         .filter(|it| is_negation(it) && *it != INCLUDE_ALL)
@@ -114,48 +122,81 @@ pub(super) fn warn_of_unused_exceptions(
         let is_back = |entry: &Path, is_directory: bool| {
             without(entry, is_directory) && !with(entry, is_directory)
         };
-        let excludes = excluder(path, &merge(earlier, given))?;
-        if find_entry(path, &excludes, is_back)?.is_none() {
-            reporter.warn(format_args!(
-                "the pattern {exception:?} has no effect on {}: {}",
-                name(path),
-                advice_on(exception, path, excludes)?
-            ));
+        if !find_entries(path, 1, &excludes, is_back)?.is_empty() {
+            continue;
+        }
+        let matches = matches_of(path, &exception[1..], MAX_LIFTED)?;
+        let added = matches.iter().filter(|it| advice.add(it, path, &excludes));
+        match added.count() {
+            0 => reporter.warn(format_args!(
+                "the pattern {exception:?} has no effect on {}: it must match what one of this \
+                 share's own patterns excludes",
+                name(path)
+            )),
+            _ => blocked.push(format!("{exception:?}")),
         }
     }
+    let subject = match &blocked[..] {
+        [] => return Ok(()),
+        [one] => format!("the pattern {one}"),
+        all => format!("each of the patterns {}", all.join(", ")),
+    };
+    reporter.warn(format_args!(
+        "{subject} has no effect on {}: {advice}",
+        name(path)
+    ));
     Ok(())
 }
 
-/// Returns how to share the first entry of `path` that an `exception` matches, and nothing else.
-/// Exact exceptions come in a command of their own, because only then do they [always](merge)
-/// apply.
-fn advice_on(
-    exception: &str,
-    path: &Path,
-    excludes: impl Fn(&Path, bool) -> bool,
-) -> Result<String, Error> {
-    let entry = first_match(path, &exception[1..])?.unwrap_or_default();
-    let subpaths = entry.ancestors().map_while(|it| it.strip_prefix(path).ok());
-    let subpaths = Vec::from_iter(subpaths.take_while(|it| is_exact(&literal(it))));
-    let is_open = |it: &&Path| !excludes(&path.join(it), path.join(it).is_dir());
-    let closed = Vec::from_iter(subpaths.into_iter().rev().skip_while(is_open).map(literal));
-    let Some((entry, folders)) = closed.split_last() else {
-        return Ok("it must match what one of this share's own patterns excludes".to_owned());
-    };
-    let flag = |pattern: String| format!(" --exclude {}", word(pattern));
-    let lifts = folders.iter().map(|it| format!("!{it}/"));
-    let lifts = String::from_iter(lifts.chain([format!("!{entry}")]).map(flag));
-    let first = String::from_iter(folders.iter().map(|it| flag(format!("{it}/*"))));
-    Ok(match first.is_empty() {
-        true => format!(
-            "it is repeated or too early, and so yields to other patterns. To lift one file, share \
-             with only{lifts}"
-        ),
-        false => format!(
-            "its folder is excluded. To lift one file, share with only{first}, and then with \
-             only{lifts}"
-        ),
-    })
+/// How to share some excluded entries, and nothing else. It covers all exceptions of a command,
+/// because closing a folder for one entry would withdraw another that was lifted just before.
+#[derive(Default)]
+struct Advice {
+    /// The patterns of the excluded folders on the way to the entries.
+    folders: BTreeSet<String>,
+    entries: BTreeSet<String>,
+}
+
+impl Advice {
+    /// Adds `entry` if it is left out of `top`, and returns whether it is.
+    fn add(&mut self, entry: &Path, top: &Path, excludes: impl Fn(&Path, bool) -> bool) -> bool {
+        let subpaths = entry.ancestors().map_while(|it| it.strip_prefix(top).ok());
+        let subpaths = Vec::from_iter(subpaths.take_while(|it| is_exact(&literal(it))));
+        let is_open = |it: &&Path| !excludes(&top.join(it), top.join(it).is_dir());
+        let closed = subpaths.into_iter().rev().skip_while(is_open);
+        let mut closed = Vec::from_iter(closed.map(literal));
+        let is_closed = !closed.is_empty();
+        self.entries.extend(closed.pop());
+        self.folders.extend(closed);
+        is_closed
+    }
+}
+
+impl fmt::Display for Advice {
+    /// Exact exceptions come in a command of their own, because only then do they [always](merge)
+    /// apply.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let flag = |pattern: String| format!(" --exclude {}", word(pattern));
+        let lifts = self.folders.iter().map(|it| format!("!{it}/"));
+        let lifts = lifts.chain(self.entries.iter().map(|it| format!("!{it}")));
+        let lifts = String::from_iter(lifts.map(flag));
+        let first = String::from_iter(self.folders.iter().map(|it| flag(format!("{it}/*"))));
+        let goal = match self.entries.len() {
+            1 => "To lift one entry".to_owned(),
+            many => format!("To lift {many} entries"),
+        };
+        match first.is_empty() {
+            true => write!(
+                f,
+                "it is repeated or too early, and so yields to other patterns. {goal}, share with \
+                 only{lifts}"
+            ),
+            false => write!(
+                f,
+                "its folder is excluded. {goal}, share with only{first}, and then with only{lifts}"
+            ),
+        }
+    }
 }
 
 /// Says that `pattern` matches nothing, in an error if it `is_refused`.

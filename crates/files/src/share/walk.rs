@@ -26,20 +26,23 @@ pub(super) fn walk(
     measure_except(path, &options, &excludes).blaming_input(super::sharing)
 }
 
-/// Returns the first entry below `path` that `matches`, outside what `excludes` leaves out.
-pub(super) fn find_entry(
+/// Returns the first `most` entries below `path` that match, outside each other and what `excludes`
+/// leaves out.
+pub(super) fn find_entries(
     path: &Path,
+    most: usize,
     excludes: impl Fn(&Path, bool) -> bool + Sync,
     matches: impl Fn(&Path, bool) -> bool + Sync,
-) -> Result<Option<PathBuf>, Error> {
-    let mut found = None;
+) -> Result<Vec<PathBuf>, Error> {
+    let mut found = Vec::new();
     walk(path, true, |entry, is_directory| {
-        // Skipping every entry after the first match ends the walk.
-        if found.is_some() || excludes(entry, is_directory) {
+        // Skipping every entry after the last match ends the walk.
+        if found.len() == most || excludes(entry, is_directory) {
             return true;
         }
-        found = matches(entry, is_directory).then(|| entry.to_owned());
-        found.is_some()
+        let is_match = matches(entry, is_directory);
+        found.extend(is_match.then(|| entry.to_owned()));
+        is_match
     })?;
     Ok(found)
 }
