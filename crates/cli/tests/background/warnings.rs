@@ -59,24 +59,29 @@ fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
 }
 
 #[test]
-fn the_advice_for_exceptions_shares_all_that_they_match() {
-    for exceptions in [&["!/key/a1", "!/key/sub/a2"][..], &["!a?"]] {
+fn the_advice_for_exceptions_shares_all_that_only_their_folder_holds_back() {
+    for (patterns, bytes) in [
+        (&["!/key/a1", "!/key/sub/a2"][..], 3),
+        (&["!a?"], 3),
+        (&["!a?", "*1"], 2),
+        (&["!/key/sub", "!/key/sub/a2"], 8),
+    ] {
         let teacher = Home::new();
         let _daemon = node(&teacher, &[]);
         teacher.write("course/key/a1", "1");
         teacher.write("course/key/sub/a2", "22");
         teacher.write("course/key/sub/b", "secret");
         let mut arguments = vec!["course", "--exclude=/key/"];
-        arguments.extend(exceptions.iter().flat_map(|it| ["--exclude", it]));
-        assert_eq!(follow_advice(&teacher, &arguments), [0, 3]);
+        arguments.extend(patterns.iter().flat_map(|it| ["--exclude", it]));
+        assert_eq!(follow_advice(&teacher, &arguments), [0, bytes]);
     }
 }
 
 /// Shares `course`, and then again as each warning says. Returns the sizes of these later shares.
 fn follow_advice(teacher: &Home, arguments: &[&str]) -> Vec<u64> {
     let said = share(teacher, arguments).err;
-    let advice = said.lines().flat_map(|it| it.split_once("share with only"));
-    let steps = advice.flat_map(|(_, it)| it.split(", and then with only"));
+    let advice = said.lines().flat_map(|it| it.split_once("changed to"));
+    let steps = advice.flat_map(|(_, it)| it.split(", and then to"));
     Vec::from_iter(steps.map(|flags| {
         let command = format!("peerglass share --json --network private course{flags}");
         let shared = teacher.shell(&command).end().fine().json();

@@ -2,7 +2,6 @@
 //! discloses the files that it was meant for.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 use peerglass_core::internal::escape::word;
@@ -83,16 +82,12 @@ fn location(path: &Path) -> PathBuf {
 /// another reason.
 fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
     for path in paths {
-        if !matches_of(path, pattern, 1)?.is_empty() {
+        let matches = excluder(path, &[pattern.to_owned()])?;
+        if !find_entries(path, 1, |_, _| false, matches)?.is_empty() {
             return Ok(true);
         }
     }
     Ok(false)
-}
-
-fn matches_of(path: &Path, pattern: &str, most: usize) -> Result<Vec<PathBuf>, Error> {
-    let matches = excluder(path, &[pattern.to_owned()])?;
-    find_entries(path, most, |_, _| false, matches)
 }
 
 /// Warns of the exceptions among the patterns `given` that neither lift one of the `earlier`
@@ -106,7 +101,7 @@ pub(super) fn warn_of_unused_exceptions(
     let mut exclusions = [earlier, given].concat();
     exclusions.retain(|it| !is_negation(it));
     let excludes = excluder(path, &merge(earlier, given))?;
-    let (mut blocked, mut advice) = (Vec::new(), Advice::default());
+    let (mut blocked, mut entries) = (Vec::new(), BTreeSet::new());
     for exception in given
         .iter()
         .filter(|it| is_negation(it) && *it != INCLUDE_ALL)
@@ -125,77 +120,91 @@ pub(super) fn warn_of_unused_exceptions(
         if !find_entries(path, 1, &excludes, is_back)?.is_empty() {
             continue;
         }
-        let matches = matches_of(path, &exception[1..], MAX_LIFTED)?;
-        let added = matches.iter().filter(|it| advice.add(it, path, &excludes));
-        match added.count() {
-            0 => reporter.warn(format_args!(
+        let meant = meant_by(exception, path, &excludes)?;
+        match meant.is_empty() {
+            true => reporter.warn(format_args!(
                 "the pattern {exception:?} has no effect on {}: it must match what one of this \
                  share's own patterns excludes",
                 name(path)
             )),
-            _ => blocked.push(format!("{exception:?}")),
+            false => blocked.push(format!("{exception:?}")),
         }
+        entries.extend(meant);
     }
+    // One advice covers all, because closing a folder for a second entry would withdraw the first.
     let subject = match &blocked[..] {
         [] => return Ok(()),
         [one] => format!("the pattern {one}"),
         all => format!("each of the patterns {}", all.join(", ")),
     };
     reporter.warn(format_args!(
-        "{subject} has no effect on {}: {advice}",
-        name(path)
+        "{subject} has no effect on {}: {}",
+        name(path),
+        advice_on(&entries, path, excludes)
     ));
     Ok(())
 }
 
-/// How to share some excluded entries, and nothing else. It covers all exceptions of a command,
-/// because closing a folder for one entry would withdraw another that was lifted just before.
-#[derive(Default)]
-struct Advice {
-    /// The patterns of the excluded folders on the way to the entries.
-    folders: BTreeSet<String>,
-    entries: BTreeSet<String>,
+/// Returns the entries of `top` that `exception` matches, and that only an excluded folder holds
+/// back. If there are none, returns the first that a later pattern excludes.
+fn meant_by(
+    exception: &str,
+    top: &Path,
+    excludes: impl Fn(&Path, bool) -> bool + Sync,
+) -> Result<Vec<PathBuf>, Error> {
+    let matches = excluder(top, &[exception[1..].to_owned()])?;
+    let is_held_back = |entry: &Path, is_directory| {
+        matches(entry, is_directory)
+            && !excludes(entry, is_directory)
+            && entry.ancestors().skip(1).any(|up| excludes(up, true))
+    };
+    let held_back = find_entries(top, MAX_LIFTED, |_, _| false, is_held_back)?;
+    if !held_back.is_empty() {
+        return Ok(held_back);
+    }
+    let is_overridden =
+        |entry: &Path, is_directory| matches(entry, is_directory) && excludes(entry, is_directory);
+    find_entries(top, 1, |_, _| false, is_overridden)
 }
 
-impl Advice {
-    /// Adds `entry` if it is left out of `top`, and returns whether it is.
-    fn add(&mut self, entry: &Path, top: &Path, excludes: impl Fn(&Path, bool) -> bool) -> bool {
+/// Returns how to share the `entries` of `top`, and nothing else. Exact exceptions come in a command
+/// of their own, because only then do they [always](merge) apply.
+fn advice_on(
+    entries: &BTreeSet<PathBuf>,
+    top: &Path,
+    excludes: impl Fn(&Path, bool) -> bool,
+) -> String {
+    let (mut folders, mut lifted) = (BTreeSet::new(), BTreeSet::new());
+    let is_outermost = |it: &&PathBuf| !it.ancestors().skip(1).any(|up| entries.contains(up));
+    for entry in entries.iter().filter(is_outermost) {
         let subpaths = entry.ancestors().map_while(|it| it.strip_prefix(top).ok());
         let subpaths = Vec::from_iter(subpaths.take_while(|it| is_exact(&literal(it))));
         let is_open = |it: &&Path| !excludes(&top.join(it), top.join(it).is_dir());
         let closed = subpaths.into_iter().rev().skip_while(is_open);
         let mut closed = Vec::from_iter(closed.map(literal));
-        let is_closed = !closed.is_empty();
-        self.entries.extend(closed.pop());
-        self.folders.extend(closed);
-        is_closed
+        lifted.extend(closed.pop());
+        folders.extend(closed);
     }
-}
-
-impl fmt::Display for Advice {
-    /// Exact exceptions come in a command of their own, because only then do they [always](merge)
-    /// apply.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let flag = |pattern: String| format!(" --exclude {}", word(pattern));
-        let lifts = self.folders.iter().map(|it| format!("!{it}/"));
-        let lifts = lifts.chain(self.entries.iter().map(|it| format!("!{it}")));
-        let lifts = String::from_iter(lifts.map(flag));
-        let first = String::from_iter(self.folders.iter().map(|it| flag(format!("{it}/*"))));
-        let goal = match self.entries.len() {
-            1 => "To lift one entry".to_owned(),
-            many => format!("To lift {many} entries"),
-        };
-        match first.is_empty() {
-            true => write!(
-                f,
-                "it is repeated or too early, and so yields to other patterns. {goal}, share with \
-                 only{lifts}"
-            ),
-            false => write!(
-                f,
-                "its folder is excluded. {goal}, share with only{first}, and then with only{lifts}"
-            ),
-        }
+    let goal = match lifted.len() {
+        0 => return "it matches a name that is not valid UTF-8: rename that entry".to_owned(),
+        1 => "To lift one entry".to_owned(),
+        many @ ..MAX_LIFTED => format!("To lift {many} entries"),
+        many => format!("To lift the first {many} entries"),
+    };
+    let flag = |pattern: String| format!(" --exclude {}", word(pattern));
+    let lifts = folders.iter().map(|it| format!("!{it}/"));
+    let lifts = lifts.chain(lifted.iter().map(|it| format!("!{it}")));
+    let lifts = String::from_iter(lifts.map(flag));
+    let first = String::from_iter(folders.iter().map(|it| flag(format!("{it}/*"))));
+    match first.is_empty() {
+        true => format!(
+            "it is repeated or too early, and so yields to other patterns. {goal}, repeat the \
+             command with its patterns changed to{lifts}"
+        ),
+        false => format!(
+            "an exception cannot apply inside an excluded folder. {goal}, repeat the command with \
+             its patterns changed to{first}, and then to{lifts}"
+        ),
     }
 }
 
