@@ -66,6 +66,12 @@ pub(crate) fn with_resolved_parent(path: &Path) -> PathBuf {
     named.unwrap_or_else(|| resolved(&path))
 }
 
+/// Returns the directories above `path` without symbolic links, nearest first.
+pub(crate) fn folders_above(path: &Path) -> Vec<PathBuf> {
+    let path = with_resolved_parent(path);
+    path.ancestors().skip(1).map(resolved).collect()
+}
+
 /// Returns the entries of `left`, each with the value that `right` has for its path. This is much
 /// faster than lookups, whose comparisons split both paths into their components.
 pub(crate) fn joined<'a, L, R>(

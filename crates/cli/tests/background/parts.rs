@@ -157,6 +157,7 @@ fn an_undo_of_a_copy_begins_with_the_part_that_was_overwritten_last() {
         ("week", "course/week", "course"),
         ("week", "course/week", "renamed"),
         ("week/task", "link/", "renamed"),
+        ("other", "course/week", "course"),
     ] {
         let (teacher, pupil) = (Home::new(), Home::new());
         teacher.write("course/week/task", "task");
@@ -166,6 +167,7 @@ fn an_undo_of_a_copy_begins_with_the_part_that_was_overwritten_last() {
         teacher.write("course/sheet", "the second week");
         update(&teacher, &pupil, "course");
         pupil.write("course/week/task", "mine");
+        teacher.write("course/other/task", "another task");
         let shared = share(&teacher, &["course"]).fine().json();
         let ticket = field(&shared, "ticket");
         run(&pupil, &["get", ticket, part, "--overwrite", "-o", out]).fine();
@@ -179,24 +181,26 @@ fn an_undo_of_a_copy_begins_with_the_part_that_was_overwritten_last() {
 }
 
 #[test]
-fn an_update_removes_a_withdrawn_file_that_only_a_part_has_brought() {
-    let (teacher, pupil) = (Home::new(), Home::new());
-    teacher.write("course/week/task", "task");
-    let (_daemon, shared) = publish_to(&teacher, &pupil);
-    pupil.fetch(&shared, "course");
-    teacher.write("course/week/draft", "draft");
-    let shared = share(&teacher, &["course"]).fine().json();
-    let ticket = field(&shared, "ticket");
-    run(
-        &pupil,
-        &["get", ticket, "week", "--update", "-ocourse/week"],
-    )
-    .fine();
-    std::fs::remove_file(teacher.path("course/week/draft")).unwrap();
-    update(&teacher, &pupil, "course");
-    assert!(tree(&pupil.path("course/week")) == tree(&teacher.path("course/week")));
-    pupil.run(&["undo", "course"]).fine();
-    assert_eq!(pupil.text("course/week/draft"), "draft");
+fn the_bin_of_a_part_stays_with_its_copy_when_two_copies_swap_names() {
+    for undone in [["a", "b"], ["b/week", "a/week"]] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        teacher.write("course/week/task", "task");
+        let (_daemon, shared) = publish_to(&teacher, &pupil);
+        for copy in ["a", "b"] {
+            pupil.fetch(&shared, copy);
+            pupil.write(&format!("{copy}/week/task"), copy);
+            let (ticket, part) = (field(&shared, "ticket"), format!("{copy}/week"));
+            run(&pupil, &["get", ticket, "week", "--overwrite", "-o", &part]).fine();
+        }
+        for (from, to) in [("a", "c"), ("b", "a"), ("c", "b")] {
+            std::fs::rename(pupil.path(from), pupil.path(to)).unwrap();
+        }
+        for copy in undone {
+            pupil.run(&["undo", copy]).fine();
+        }
+        assert_eq!(pupil.text("a/week/task"), "b");
+        assert_eq!(pupil.text("b/week/task"), "a");
+    }
 }
 
 #[test]
@@ -260,6 +264,42 @@ fn keeping_a_file_inside_its_kept_folder_gets_a_warning() {
     assert!(keep(&pupil, &part).fine().err.contains("is kept already"));
     pupil.run(&["unshare", "course/sheet"]).fine();
     assert_eq!(kept(&pupil).len(), 1);
+}
+
+#[test]
+fn keeping_a_part_in_place_of_its_folder_gets_a_warning_that_says_how_to_go_back() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    let _keeper = node(&pupil, &[]);
+    keep(&pupil, &["teacher/course", "-o", "course"]).fine();
+    wait_until_complete(&pupil);
+    let part = ["teacher/course/week", "-o", "course", "--overwrite"];
+    let said = keep(&pupil, &part).fine().err;
+    let (_, advice) = said.split_once("all of it again, run `").unwrap();
+    let (command, _) = advice.split_once('`').unwrap();
+    pupil.shell(command).end().fine();
+    until(
+        "the whole is kept",
+        || matches!(&kept(&pupil)[..], [it] if it["name"] == "teacher/course"),
+    );
+}
+
+#[test]
+fn the_update_of_a_part_says_how_to_remove_what_the_sender_has_removed() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    teacher.write("course/week/draft", "draft");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    std::fs::remove_file(teacher.path("course/week/draft")).unwrap();
+    let shared = share(&teacher, &["course"]).fine().json();
+    let part = ["get", "--update", field(&shared, "ticket"), "week", "-o"];
+    let update = |out: &str| run(&pupil, &[&part[..], &[out]].concat()).fine().err;
+    let said = update("course/week");
+    let (_, advice) = said.split_once("around it to -o: ").unwrap();
+    update(advice.lines().next().unwrap());
+    assert!(tree(&pupil.path("course/week")) == tree(&teacher.path("course/week")));
 }
 
 #[test]
@@ -362,12 +402,19 @@ fn an_ordinary_download_adds_the_twin_of_an_edited_file() {
 #[test]
 fn an_update_leaves_a_part_of_another_share_alone() {
     let (teacher, pupil) = (Home::new(), Home::new());
+    for folder in ["course", "other"] {
+        teacher.write(&format!("{folder}/extras/LICENSE"), "the same");
+    }
     let (_daemon, shared) = publish_to(&teacher, &pupil);
     pupil.fetch(&shared, "course");
     teacher.write("other/extras/song", "song");
     let other = share(&teacher, &["other"]).fine().json();
     let ticket = field(&other, "ticket");
-    run(&pupil, &["get", ticket, "extras", "-o", "course/extras"]).fine();
+    run(
+        &pupil,
+        &["get", ticket, "extras", "--overwrite", "-ocourse/extras"],
+    )
+    .fine();
     let ticket = field(&shared, "ticket");
     run(&pupil, &["get", "--update", ticket, "-o", "course"]).fine();
     assert_eq!(pupil.read("course/extras/song"), b"song");

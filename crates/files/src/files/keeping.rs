@@ -22,7 +22,7 @@ use crate::patterns::{Patterns, has_wildcard};
 use crate::raw_path::RawPath;
 use crate::report::Emit;
 use crate::requests::Request;
-use crate::saved::Saved;
+use crate::saved::{Contents, Saved};
 use crate::share::plan::{Daemon, explain_old_daemon, report_unserved};
 use crate::source::Source;
 use crate::tasks::Pending;
@@ -97,13 +97,14 @@ impl Files {
             let warning = handover
                 .has_default_targets
                 .then(|| self.nesting_warning(&request));
+            let earlier = Saved::new(self.dir.path()).read().unwrap_or_default();
             let reply = self.dir.query(&Request::Keep(request));
             if reply.is_err() && daemon == Daemon::Started && index == 0 {
                 self.dir.ask(&Request::Stop)?;
             }
             let reply = reply.map_err(|why| explain_old_daemon(why, KEEPING))?;
             reply.into_iter().try_for_each(&mut *emit)?;
-            if let Some(warning) = warning.flatten().or_else(|| self.part_warning()) {
+            if let Some(warning) = warning.flatten().or_else(|| self.part_warning(&earlier)) {
                 self.dir.reporter.warn(warning);
             }
         }
@@ -113,23 +114,36 @@ impl Files {
         Ok(())
     }
 
-    /// Returns a warning if the newest download keeps a part of another one inside it.
-    fn part_warning(&self) -> Option<String> {
+    /// Returns a warning if the newest download is a part of one of the `earlier` ones, and is kept
+    /// inside that one or in its place.
+    fn part_warning(&self, earlier: &Contents) -> Option<String> {
         let mut all = Saved::new(self.dir.path()).read().ok()?.downloads;
         let (_, inner) = all.pop_last()?;
-        let outer = all.values().find(|it| {
+        let outer = earlier.downloads.values().find(|it| {
             inner.origin.starts_with(&format!("{}/", it.origin))
-                && inner
-                    .target()
-                    .parent()
-                    .is_some_and(|up| up.starts_with(it.target()))
+                && inner.target().starts_with(it.target())
         })?;
-        Some(format!(
-            "{} is kept already, and now this part of it is kept too: if you wanted it only once, \
-             run `{}` when it has arrived",
-            name(&outer.target()),
-            Hint::new("unshare").arg(inner.target())
-        ))
+        let (copy, part) = (outer.target(), inner.target());
+        if part != copy {
+            return Some(format!(
+                "{} is kept already, and now one of its parts is kept too, at {}: if you wanted \
+                 that only once, run `{}` when it has arrived",
+                name(&copy),
+                name(&part),
+                Hint::new("unshare").arg(&part)
+            ));
+        }
+        let whole = outer.describe().name;
+        let keep = Hint::new("get").switch("--keep").switch("--update");
+        let keep = keep.arg(whole.as_ref().unwrap_or(&outer.request.source));
+        inner.request.may_replace().then(|| {
+            format!(
+                "only this part of {} is kept from now on: to keep all of it again, run `{}` when \
+                 the part has arrived",
+                name(&copy),
+                keep.flag("-o", &copy)
+            )
+        })
     }
 
     /// Returns a warning if `request` puts a whole share inside what may be a copy of it. A ticket

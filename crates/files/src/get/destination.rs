@@ -221,8 +221,9 @@ impl Policy {
             ..
         } = self.clone();
         blocking(move || {
-            records.add_related(&mut record, &origin, &tree);
             let is_unrecorded = record.is_empty() && !is_vacant(&out);
+            records.add_related(&mut record, &origin, &tree);
+            let is_related = !record.is_empty();
             let mut meter = None;
             let progress = &mut |done, total| {
                 meter.get_or_insert_with(|| reporter.meter(Stage::Comparing, total))(done, total);
@@ -231,11 +232,7 @@ impl Policy {
             let update = Update::plan(&store, &out, tree, origin, record, progress);
             let update = update.map_err(|why| failed(&out, why))?;
             if is_unrecorded {
-                reporter.info(format_args!(
-                    "there is no record of an earlier download to {}: nothing in it is removed, \
-                     and each file that differs is kept beside the new one",
-                    name(&out)
-                ));
+                doubt::report_unrecorded(&out, is_related, &records, &reporter);
             }
             if let Some(doubt) = update.doubt() {
                 doubt::raise(doubt, &out, is_unattended, &reporter)?;

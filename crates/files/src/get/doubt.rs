@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use peerglass_core::internal::escape::word;
-use peerglass_store::update::{Doubt, Origin};
+use peerglass_store::update::{Doubt, Origin, Records};
 
 use super::destination::Policy;
 use crate::error::{Code, Error, Held};
@@ -54,6 +54,28 @@ pub(super) fn raise(
         name(out)
     ));
     Ok(())
+}
+
+/// Says what an update of `out` cannot do without a record. It `is_related` if the record of a copy
+/// above or below tells which files are edited. It blocks.
+pub(super) fn report_unrecorded(
+    out: &Path,
+    is_related: bool,
+    records: &Records,
+    reporter: &Reporter,
+) {
+    let rest = match is_related.then(|| records.above(out).next()) {
+        None => ", and each file that differs is kept beside the new one".to_owned(),
+        Some(None) => String::new(),
+        Some(Some(outer)) => format!(
+            ". To update it fully, give the download around it to -o: {}",
+            word(outer.destination())
+        ),
+    };
+    reporter.info(format_args!(
+        "there is no record of an earlier download to {}: nothing in it is removed{rest}",
+        name(out)
+    ));
 }
 
 /// Warns if an update finds nothing at `out`, and puts a whole share inside a download from the

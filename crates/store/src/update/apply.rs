@@ -193,6 +193,10 @@ impl Update {
         match source {
             _ if entry.is_directory() => self.make_directory(subpath)?,
             Some(source) => self.move_file(source, subpath, &entry)?,
+            // As in the plan, such a file may be the user's.
+            None if self.has_arrived(subpath, &entry) => {
+                self.record.originals.insert(subpath.to_owned());
+            }
             None => {
                 let from = under(&self.staging.output(), subpath);
                 from.symlink_metadata()?;
@@ -221,6 +225,14 @@ impl Update {
         }
         self.record.entries.insert(subpath.to_owned(), entry);
         Ok(())
+    }
+
+    /// Returns whether the new content is at `subpath` already, as when a copy above or below was
+    /// updated since the scan. Replacing it would add a step whose undo changes nothing.
+    fn has_arrived(&self, subpath: &Path, entry: &Entry) -> bool {
+        let old = self.record.entries.get(subpath);
+        old.is_none_or(|old| old.kind != entry.kind)
+            && matches_entry(&under(&self.out, subpath), entry).unwrap_or(false)
     }
 
     /// Renames a file. An edit that was made since the scan moves with the file.

@@ -179,10 +179,16 @@ impl Record {
     }
 
     pub(super) fn save(&self) -> Result<(), StorageError> {
+        self.save_dated(None)
+    }
+
+    /// Saves the record as of `time`, if given. Its time orders it among related records.
+    pub(super) fn save_dated(&self, time: Option<SystemTime>) -> Result<(), StorageError> {
         let write = || -> io::Result<()> {
             private::directory(private::parent(&self.file))?;
             let mut file = private::temporary(&self.file)?;
             self.write(file.as_file_mut())?;
+            time.map_or(Ok(()), |it| file.as_file().set_modified(it))?;
             sync_all(file.as_file())?;
             private::persist(file.into_temp_path(), &self.file)
         };

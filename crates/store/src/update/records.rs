@@ -3,7 +3,7 @@
 //! Each is a file named by the hash of its destination's path, so a download contains nothing but
 //! the content.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,9 @@ use super::record_format::{read_destination, read_identity, read_root};
 use crate::displace::Bin;
 use crate::fields::path_bytes;
 use crate::own::{RECORDS, STAGING};
-use crate::paths::{hidden_beside, resolved, with_resolved_parent, with_suffix};
+use crate::paths::{
+    folders_above, hidden_beside, resolved, under, with_resolved_parent, with_suffix,
+};
 use crate::platform::{lasting_identity, rename_new};
 use crate::{Cid, HashKind, StorageError, private};
 
@@ -57,23 +59,23 @@ impl Records {
         self.load(out)
     }
 
-    /// If a copy was moved to `out`, moves its record and its bin there too, and those of the
-    /// copies inside it.
+    /// If a copy was moved to `out` or to a folder above it, moves its record and bin there too.
     pub(super) fn follow(&self, out: &Path) {
-        if let Some(moved) = self.moved_to(out) {
+        let known = BTreeSet::from_iter(self.files().filter_map(|it| read_identity(&it)));
+        let mut copies = folders_above(out);
+        copies.retain(|it| lasting_identity(it).is_some_and(|it| known.contains(&it)));
+        // The outer copy comes first, because the bin of an inner one has moved with it.
+        for out in copies.iter().rev().map(PathBuf::as_path).chain([out]) {
+            let Some(moved) = self.moved_to(out) else {
+                continue;
+            };
             let earlier = self.load(out);
             if !earlier.is_empty() {
                 // Another copy was here, and will take its record and bin to wherever it is now.
                 let unused = self.unused_beside(&earlier.destination);
                 self.relocate(earlier, &unused);
             }
-            let parts = self.below(&moved.destination);
-            let subpaths = parts
-                .iter()
-                .flat_map(|it| it.strip_prefix(&moved.destination));
-            let parts = Vec::from_iter(subpaths.map(|it| out.join(it)));
             self.relocate(moved, out);
-            parts.iter().for_each(|it| self.follow(it));
         }
     }
 
@@ -157,7 +159,12 @@ impl Records {
         let leads_here = |it: PathBuf| it != here.destination && resolved(&it) == here.destination;
         let files = self.files().filter(|it| read_identity(it).is_none());
         let files = files.filter(|it| read_destination(it).is_some_and(leads_here));
-        let records = files.filter_map(Record::read).filter(|it| !it.is_empty());
+        // The path may have been another copy before it became a link.
+        let has_seen_it = |record: &Record| {
+            let mut files = record.cached.iter();
+            files.any(|(path, it)| it.is_current(&under(&here.destination, path)))
+        };
+        let records = files.filter_map(Record::read).filter(has_seen_it);
         let newest = records.max_by_key(Record::saved_at)?;
         (newest.saved_at() > here.saved_at()).then_some(newest)
     }
@@ -170,25 +177,42 @@ impl Records {
         unused
     }
 
+    /// Moves the record `old` to `out`, with its bin and the records of the copies inside it.
     fn relocate(&self, old: Record, out: &Path) {
-        let (old_file, old_bin) = (old.file.clone(), Bin::of(&old.destination));
-        let Record {
-            file, destination, ..
-        } = self.empty(out);
-        let new = Record {
-            file,
-            destination,
-            ..old
-        };
-        // An old record that stayed would be outdated when the copy is moved back.
-        if new.save().is_ok() {
-            let _ = fs::remove_file(old_file);
+        let old_bin = Bin::of(&old.destination);
+        for file in Vec::from_iter(self.files()) {
+            if let Some(part) = read_destination(&file)
+                && let Ok(subpath) = part.strip_prefix(&old.destination)
+                && subpath.parent().is_some()
+                // A new download may have taken its place.
+                && read_identity(&file).is_none_or(|it| Some(it) != lasting_identity(&part))
+                && let Some(record) = Record::read(file)
+            {
+                self.refile(record, &out.join(subpath));
+            }
         }
+        self.refile(old, out);
         // An interrupted update resumes there, and nothing else would remove its files.
         let [from, to] = [old_bin.copy(), out].map(|it| hidden_beside(it, STAGING));
         let _ = rename_new(&from, &to);
         if !old_bin.move_to(&Bin::of(out)) {
             let _ = self.add_bin(&old_bin);
+        }
+    }
+
+    fn refile(&self, old: Record, out: &Path) {
+        let (old_file, saved_at) = (old.file.clone(), old.saved_at());
+        let Record {
+            file, destination, ..
+        } = self.empty(out);
+        let new = Record {
+            file: file.with_extension(old_file.extension().unwrap_or_default()),
+            destination,
+            ..old
+        };
+        // An old record that stayed would be outdated when the copy is moved back.
+        if new.save_dated(saved_at).is_ok() {
+            let _ = fs::remove_file(old_file);
         }
     }
 

@@ -10,15 +10,14 @@ use super::origin::Origin;
 use super::record::Record;
 use super::records::Records;
 use crate::displace::Bin;
-use crate::paths::{exists, resolved, under, with_resolved_parent};
+use crate::paths::{exists, folders_above, resolved, under, with_resolved_parent};
 use crate::tree::Tree;
 
 impl Records {
-    /// [Claims](Records::claim) the records of the copies that `path` is inside, nearest first.
+    /// Returns the records of the copies that `path` is inside, nearest first.
     pub fn above(&self, path: &Path) -> impl Iterator<Item = Record> {
-        let path = with_resolved_parent(path);
-        let folders = Vec::from_iter(path.ancestors().skip(1).map(resolved));
-        let records = folders.into_iter().map(|it| self.claim(&it));
+        self.follow(path);
+        let records = folders_above(path).into_iter().map(|it| self.load(&it));
         records.filter(|it| !it.is_empty())
     }
 
@@ -50,27 +49,19 @@ impl Records {
             .destinations()
             .filter(|it| *it != here && is_related(it));
         let mut others = Vec::from_iter(paths.map(|it| self.load(&it)));
-        // A path that the new version lacks may be of another share, and must not be removed.
-        let is_offered = |path: &PathBuf| tree.get(path).is_some();
         // The first version of each file counts.
         others.sort_by_cached_key(|it| Reverse(it.saved_at()));
         for other in &others {
             if let Ok(subpath) = here.strip_prefix(&other.destination)
                 && is_part(&other.origin, subpath, origin)
             {
-                record.add_from(other, |it| {
-                    Some(it.strip_prefix(subpath).ok()?.into()).filter(is_offered)
+                record.add_from(other, tree, |it| {
+                    Some(it.strip_prefix(subpath).ok()?.into())
                 });
             } else if let Ok(subpath) = other.destination.strip_prefix(&here)
                 && is_part(origin, subpath, &other.origin)
             {
-                let is_same_share = other.entries.iter().any(|(path, old)| {
-                    let new = tree.get(&under(subpath, path));
-                    old.bytes() > 0 && new.is_some_and(|new| new.cid == old.cid)
-                });
-                record.add_from(other, |it| {
-                    Some(under(subpath, it)).filter(|it| is_same_share || is_offered(it))
-                });
+                record.add_from(other, tree, |it| Some(under(subpath, it)));
             }
         }
     }
@@ -85,7 +76,9 @@ impl Records {
         let changed = below.map(|it| (Bin::of(&it).last_change(), it));
         let is_its_part = |path: &Path| {
             let subpath = path.strip_prefix(&here).unwrap_or(path);
-            is_part(&outer.origin, subpath, &self.load(path).origin)
+            // Whatever was fetched to a delivered entry has changed the copy.
+            outer.entries.contains_key(subpath)
+                || is_part(&outer.origin, subpath, &self.load(path).origin)
         };
         let later = changed.filter(|(time, path)| *time > since && is_its_part(path));
         later.max().map(|(_, path)| path)
@@ -94,10 +87,16 @@ impl Records {
 
 impl Record {
     /// Adds the entries of `other`, whose paths `translate` into those of this record.
-    fn add_from(&mut self, other: &Self, translate: impl Fn(&Path) -> Option<PathBuf>) {
+    fn add_from(
+        &mut self,
+        other: &Self,
+        tree: &Tree,
+        translate: impl Fn(&Path) -> Option<PathBuf>,
+    ) {
         let is_later = other.saved_at() >= self.saved_at();
         for (theirs, entry) in &other.entries {
-            let Some(path) = translate(theirs) else {
+            // A path that the new version lacks may be of another share, and must not be removed.
+            let Some(path) = translate(theirs).filter(|it| tree.get(it).is_some()) else {
                 continue;
             };
             // An undo or a selection saves this record without having looked at every file.

@@ -156,6 +156,20 @@ fn a_version_under_another_published_name_is_doubted() {
 }
 
 #[test]
+fn a_file_that_another_update_has_brought_meanwhile_is_not_displaced() {
+    let term = Term::with(&["task"]);
+    write(&term.sender(), "task", "the second");
+    let (update, _) = term.plan(term.publish()).unwrap();
+    term.stage(&update);
+    write(&term.out, "task", "the second");
+    assert_eq!(changes(&term.finish(update)), []);
+    assert!(!term.bin().exists());
+    write(&term.sender(), "task", "the third one");
+    let outcome = term.update(term.publish());
+    assert_eq!(changes(&outcome), [("task", Change::Replaced)]);
+}
+
+#[test]
 fn an_incomplete_update_removes_nothing() {
     let term = Term::with(&["anchor", "draft"]);
     term.withdraw("draft");
