@@ -550,7 +550,8 @@ impl Fetcher<'_> {
                         Ok(Found::Directory)
                     );
                 let why = output_exists(&path, is_folder, self.overwrite);
-                match self.overwrite || self.update || is_folder != path.is_dir() {
+                let can_update = is_folder == path.is_dir() && !path.is_symlink();
+                match self.overwrite || self.update || !can_update {
                     true => why,
                     false => format!("{why}. {OR_UPDATE}"),
                 }

@@ -85,9 +85,8 @@ pub(crate) fn make_folder(folder: &Path) -> Result<(), Error> {
 /// Explains which flags help when other content is at the output path. `is_folder` describes the
 /// content that was to go there.
 pub(crate) fn output_exists(path: &Path, is_folder: bool, overwrite: bool) -> String {
-    let entry = PathBuf::from_iter(path.components());
-    if is_folder && entry.is_symlink() && entry.is_dir() {
-        return UpdateError::Link(entry).to_string();
+    if is_folder && path.is_symlink() && path.is_dir() {
+        return UpdateError::Link(path.to_owned()).to_string();
     }
     let is_other_kind = path.exists() && is_folder != path.is_dir();
     let or = match (overwrite || is_other_kind, path.is_dir()) {

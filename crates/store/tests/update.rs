@@ -71,20 +71,15 @@ impl Term {
 
     /// Returns the update, and the bytes that planning it has hashed.
     fn plan(&self, root: Cid) -> Result<(Update, u64), UpdateError> {
-        let record = self.records().load(&self.out);
+        let (tree, origin) = (self.tree(root), Origin::default());
+        let mut record = self.records().claim(&self.out);
+        self.records().add_related(&mut record, &origin, &tree);
         let mut hashed = 0;
         let progress = &mut |done, _| {
             hashed = done;
             ControlFlow::Continue(())
         };
-        let update = Update::plan(
-            &self.world.store,
-            &self.out,
-            self.tree(root),
-            Origin::default(),
-            record,
-            progress,
-        )?;
+        let update = Update::plan(&self.world.store, &self.out, tree, origin, record, progress)?;
         Ok((update, hashed))
     }
 
@@ -170,37 +165,62 @@ fn a_moved_folder_is_renamed_unread_and_only_new_blocks_are_fetched() {
     assert!(term.world.store.problem_for_others(&root).is_none());
 }
 
+/// Returns the file of the only record.
+fn record_file(term: &Term) -> PathBuf {
+    let directory = term.world.store.dir().join("download-records");
+    let mut files = directory.read_dir().unwrap();
+    files.next().unwrap().unwrap().path()
+}
+
+/// Rewrites the only record as version 0.1.4 wrote it for the output `spelling`: with that
+/// destination, and without a history.
+fn misfile(term: &Term, spelling: &str) {
+    let file = record_file(term);
+    let bytes = fs::read(&file).unwrap();
+    let mut old = b"peerglass-download-record 1\n".to_vec();
+    let mut fields = FieldReader::new(&bytes[old.len()..bytes.len() - 32]);
+    let destination = term.out.with_file_name(spelling);
+    put_bytes_field(&mut old, 1, destination.as_os_str().as_encoded_bytes());
+    while let Some((number, value)) = fields.next().unwrap() {
+        if (2..=6).contains(&number) {
+            put_bytes_field(&mut old, number, value.bytes().unwrap());
+        }
+    }
+    old.extend(HashKind::Blake3.digest(&old));
+    fs::remove_file(&file).unwrap();
+    fs::write(file.with_file_name("0".repeat(32)), old).unwrap();
+}
+
 #[test]
 fn a_record_of_version_0_1_4_is_found_although_it_names_the_copy_indirectly() {
     for spelling in ["out/week/..", "link"] {
         let term = Term::new();
         write(&term.sender(), "week/task", "first");
+        write(&term.sender(), "draft", "draft");
         term.download(term.publish());
         symlink("out", term.out.with_file_name("link")).unwrap();
-        let directory = term.world.store.dir().join("download-records");
-        let file = directory.read_dir().unwrap().next().unwrap().unwrap();
-        let bytes = fs::read(file.path()).unwrap();
-        fs::remove_file(file.path()).unwrap();
-
-        // That version wrote the destination as it was given, and no history.
-        let mut old = b"peerglass-download-record 1\n".to_vec();
-        let mut fields = FieldReader::new(&bytes[old.len()..bytes.len() - 32]);
-        let destination = term.out.with_file_name(spelling);
-        put_bytes_field(&mut old, 1, destination.as_os_str().as_encoded_bytes());
-        while let Some((number, value)) = fields.next().unwrap() {
-            if (2..=6).contains(&number) {
-                put_bytes_field(&mut old, number, value.bytes().unwrap());
-            }
-        }
-        old.extend(HashKind::Blake3.digest(&old));
-        fs::write(directory.join("0".repeat(32)), old).unwrap();
-
-        assert!(!term.records().claim(&term.out).is_empty(), "{spelling}");
+        misfile(&term, spelling);
         write(&term.sender(), "week/task", "the second");
-        let outcome = term.update(term.publish());
-        assert_eq!(changes(&outcome), [("week/task", Change::Replaced)]);
-        assert_eq!(directory.read_dir().unwrap().count(), 1);
+        fs::remove_file(term.sender().join("draft")).unwrap();
+        let expected = [("draft", Change::Removed), ("week/task", Change::Replaced)];
+        assert_eq!(changes(&term.update(term.publish())), expected);
     }
+}
+
+#[test]
+fn an_indirect_record_of_version_0_1_4_adds_to_the_direct_one() {
+    let term = Term::new();
+    write(&term.sender(), "week/task", "first");
+    term.download(term.publish());
+    let direct = record_file(&term);
+    let first = fs::read(&direct).unwrap();
+    write(&term.sender(), "week/task", "the second");
+    term.update(term.publish());
+    misfile(&term, "out/week/..");
+    fs::write(direct, first).unwrap();
+    write(&term.sender(), "week/task", "the third one");
+    let outcome = term.update(term.publish());
+    assert_eq!(changes(&outcome), [("week/task", Change::Replaced)]);
 }
 
 #[test]

@@ -204,6 +204,22 @@ fn the_bin_of_a_part_stays_with_its_copy_when_two_copies_swap_names() {
 }
 
 #[test]
+fn a_part_that_takes_the_name_of_its_copy_has_one_record() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    let part = [field(&shared, "ticket"), "--update", "--data-dir=data"];
+    let get = |arguments: &[&str]| run(&pupil, &[&["get"][..], &part, arguments].concat()).fine();
+    get(&["-ocourse"]);
+    get(&["week", "-ocourse/week"]);
+    for (from, to) in [("course", "old"), ("old/week", "course")] {
+        std::fs::rename(pupil.path(from), pupil.path(to)).unwrap();
+    }
+    assert!(!get(&["week", "-ocourse"]).err.contains("no record"));
+    assert_eq!(tree(&pupil.path("data/download-records")).len(), 2);
+}
+
+#[test]
 fn emptying_the_bin_of_a_copy_names_the_bin_of_a_part_and_leaves_it() {
     let (teacher, pupil) = (Home::new(), Home::new());
     teacher.write("course/week/task", "task");
@@ -220,10 +236,11 @@ fn emptying_the_bin_of_a_copy_names_the_bin_of_a_part_and_leaves_it() {
     pupil.run(&["clean", "--bin", "course"]).fails(3, &[says]);
     teacher.write("course/sheet", "the second week");
     update(&teacher, &pupil, "course");
-    let cleaned = pupil.run(&["clean", "--bin", "course"]).fine();
+    std::fs::rename(pupil.path("course"), pupil.path("maths")).unwrap();
+    let cleaned = pupil.run(&["clean", "--bin", "maths"]).fine();
     assert!(cleaned.err.contains(says), "{cleaned:?}");
-    pupil.run(&["undo", "course"]).fine();
-    assert_eq!(pupil.text("course/week/task"), "mine");
+    pupil.run(&["undo", "maths"]).fine();
+    assert_eq!(pupil.text("maths/week/task"), "mine");
 }
 
 #[test]

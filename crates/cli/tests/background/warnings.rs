@@ -64,6 +64,7 @@ fn the_advice_for_exceptions_shares_all_that_only_their_folder_holds_back() {
         (&["!/key/a1", "!/key/sub/a2"][..], 3),
         (&["!a?"], 3),
         (&["!a?", "*1"], 2),
+        (&["!a?", "sub/"], 1),
         (&["!/key/sub", "!/key/sub/a2"], 8),
     ] {
         let teacher = Home::new();
@@ -99,7 +100,8 @@ fn a_link_to_a_copy_is_refused_as_a_link() {
     let shared = share(&teacher, &["course"]).fine().json();
     for flag in ["--yes", "--update", "--overwrite"] {
         let refused = run(&pupil, &["get", field(&shared, "ticket"), "-olink", flag]);
-        assert!(!refused.err.contains("no record"), "{refused:?}");
+        assert_eq!(refused.err.lines().count(), 1, "{refused:?}");
+        assert!(!refused.err.contains("--update"), "{refused:?}");
         refused.fails(1, &["link is a symbolic link: give the path"]);
     }
 }

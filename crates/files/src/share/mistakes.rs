@@ -145,26 +145,29 @@ pub(super) fn warn_of_unused_exceptions(
     Ok(())
 }
 
-/// Returns the entries of `top` that `exception` matches, and that only an excluded folder holds
-/// back. If there are none, returns the first that a later pattern excludes.
+/// Returns the entries of `top` that `exception` matches, and that only one excluded folder holds
+/// back. If there are none, returns the first that is left out for any reason.
 fn meant_by(
     exception: &str,
     top: &Path,
     excludes: impl Fn(&Path, bool) -> bool + Sync,
 ) -> Result<Vec<PathBuf>, Error> {
     let matches = excluder(top, &[exception[1..].to_owned()])?;
+    let closed_above = |entry: &Path| {
+        let above = entry.ancestors().skip(1);
+        above.filter(|up| excludes(up, true)).count()
+    };
     let is_held_back = |entry: &Path, is_directory| {
-        matches(entry, is_directory)
-            && !excludes(entry, is_directory)
-            && entry.ancestors().skip(1).any(|up| excludes(up, true))
+        matches(entry, is_directory) && !excludes(entry, is_directory) && closed_above(entry) == 1
     };
     let held_back = find_entries(top, MAX_LIFTED, |_, _| false, is_held_back)?;
     if !held_back.is_empty() {
         return Ok(held_back);
     }
-    let is_overridden =
-        |entry: &Path, is_directory| matches(entry, is_directory) && excludes(entry, is_directory);
-    find_entries(top, 1, |_, _| false, is_overridden)
+    let is_left_out = |entry: &Path, is_directory| {
+        matches(entry, is_directory) && (excludes(entry, is_directory) || closed_above(entry) > 0)
+    };
+    find_entries(top, 1, |_, _| false, is_left_out)
 }
 
 /// Returns how to share the `entries` of `top`, and nothing else. Exact exceptions come in a command

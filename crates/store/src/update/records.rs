@@ -66,16 +66,19 @@ impl Records {
         copies.retain(|it| lasting_identity(it).is_some_and(|it| known.contains(&it)));
         // The outer copy comes first, because the bin of an inner one has moved with it.
         for out in copies.iter().rev().map(PathBuf::as_path).chain([out]) {
-            let Some(moved) = self.moved_to(out) else {
+            if self.moved_to(out).is_none() {
                 continue;
-            };
+            }
             let earlier = self.load(out);
             if !earlier.is_empty() {
                 // Another copy was here, and will take its record and bin to wherever it is now.
                 let unused = self.unused_beside(&earlier.destination);
                 self.relocate(earlier, &unused);
             }
-            self.relocate(moved, out);
+            // The record may be of a part of that copy, and so has just moved.
+            if let Some(moved) = self.moved_to(out) {
+                self.relocate(moved, out);
+            }
         }
     }
 
@@ -150,23 +153,25 @@ impl Records {
         }
         let mut same = self.files().filter(is_same).filter_map(Record::read);
         let moved = same.find(|it| lasting_identity(&it.destination) != identity);
-        moved.or_else(|| self.misfiled(&here))
+        match moved.is_some() || here.file.exists() {
+            true => moved,
+            false => self
+                .misfiled(&here.destination)
+                .max_by_key(Record::saved_at),
+        }
     }
 
-    /// Returns a record of the same copy that is newer than `here`. Version 0.1.4 filed one under
-    /// the path that it was given, such as `copy/week/..` or `link/`, and without an identity.
-    fn misfiled(&self, here: &Record) -> Option<Record> {
-        let leads_here = |it: PathBuf| it != here.destination && resolved(&it) == here.destination;
+    /// Returns the records that version 0.1.4 has filed under another path to `copy`, such as
+    /// `copy/week/..` or `link/`. They have no identity.
+    pub(super) fn misfiled(&self, copy: &Path) -> impl Iterator<Item = Record> {
+        let leads_here = move |it: PathBuf| it != copy && resolved(&it) == copy;
         let files = self.files().filter(|it| read_identity(it).is_none());
-        let files = files.filter(|it| read_destination(it).is_some_and(leads_here));
+        let files = files.filter(move |it| read_destination(it).is_some_and(leads_here));
         // The path may have been another copy before it became a link.
-        let has_seen_it = |record: &Record| {
+        files.filter_map(Record::read).filter(|record| {
             let mut files = record.cached.iter();
-            files.any(|(path, it)| it.is_current(&under(&here.destination, path)))
-        };
-        let records = files.filter_map(Record::read).filter(has_seen_it);
-        let newest = records.max_by_key(Record::saved_at)?;
-        (newest.saved_at() > here.saved_at()).then_some(newest)
+            files.any(|(path, it)| it.is_current(&under(copy, path)))
+        })
     }
 
     fn unused_beside(&self, path: &Path) -> PathBuf {

@@ -21,9 +21,10 @@ impl Records {
         records.filter(|it| !it.is_empty())
     }
 
-    /// Returns the destinations inside `copy`.
+    /// Returns the destinations inside `copy`, which may have been moved there.
     #[must_use]
     pub fn below(&self, copy: &Path) -> BTreeSet<PathBuf> {
+        self.follow(copy);
         let is_below = |it: &PathBuf| it != copy && it.starts_with(copy);
         BTreeSet::from_iter(self.destinations().filter(is_below))
     }
@@ -41,7 +42,8 @@ impl Records {
     }
 
     /// Adds to `record` what the sender of `origin` has since delivered to the same files, through a
-    /// copy above or below. An update to `tree` would otherwise take them for the user's edits.
+    /// copy above or below, or by another path. An update to `tree` would otherwise take them for
+    /// the user's edits.
     pub fn add_related(&self, record: &mut Record, origin: &Origin, tree: &Tree) {
         let here = record.destination.clone();
         let is_related = |it: &PathBuf| it.starts_with(&here) || here.starts_with(it);
@@ -64,15 +66,20 @@ impl Records {
                 record.add_from(other, tree, |it| Some(under(subpath, it)));
             }
         }
+        for other in self.misfiled(&here) {
+            record.add_from(&other, tree, |it| Some(it.to_owned()));
+        }
     }
 
     /// Returns the part of `copy` that has been changed by its own path after all other changes.
     #[must_use]
     pub fn last_changed_part(&self, copy: &Path) -> Option<PathBuf> {
-        self.follow(copy);
-        let outer = LazyCell::new(|| self.load(copy));
-        let (here, since) = (resolved(copy), Bin::of(copy).last_change());
+        let here = resolved(copy);
         let below = self.below(&here).into_iter();
+        let (outer, since) = (
+            LazyCell::new(|| self.load(copy)),
+            Bin::of(copy).last_change(),
+        );
         let changed = below.map(|it| (Bin::of(&it).last_change(), it));
         let is_its_part = |path: &Path| {
             let subpath = path.strip_prefix(&here).unwrap_or(path);
