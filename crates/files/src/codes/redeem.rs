@@ -302,10 +302,11 @@ impl Redeemed {
             true => vec![out.map(Path::to_owned)],
             false => targets(out, self.offers())?.into_iter().map(Some).collect(),
         };
-        if updates_one && !is_own_target {
+        let overwrites_one = fetcher.overwrite && self.offers().len() == 1;
+        if (updates_one || overwrites_one) && !is_own_target {
             for destination in targets.iter().flatten() {
-                warn_of_outer_copy(dir, destination, reporter);
-                if let Some(out) = out {
+                warn_of_outer_copy(dir, destination, updates_one, reporter);
+                if let Some(out) = out.filter(|_| updates_one) {
                     report_new_copy(out, destination, reporter);
                 }
             }

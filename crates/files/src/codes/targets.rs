@@ -83,18 +83,31 @@ pub(super) fn copy_at_working_dir(dir: &Path, offer: &Offer) -> Option<PathBuf> 
     (is_copy && is_earlier_download(dir, &working_dir, offer)).then_some(working_dir)
 }
 
-/// Warns if an update goes to `destination` although its parent folder is also a download. The
-/// parent may belong to another share, whose files an update would remove, so only the user can
-/// choose it.
-pub(super) fn warn_of_outer_copy(dir: &Path, destination: &Path, reporter: &Reporter) {
+/// Warns if an update, or else an overwrite, goes to `destination` although its parent folder is
+/// also a download. The parent may belong to another share, whose files would be displaced, so only
+/// the user can choose it.
+pub(super) fn warn_of_outer_copy(
+    dir: &Path,
+    destination: &Path,
+    is_update: bool,
+    reporter: &Reporter,
+) {
     let destination = std::path::absolute(destination).unwrap_or_default();
     let Some(outer) = destination.parent().filter(|it| Records::new(dir).has(it)) else {
         return;
     };
     let (inner, outer) = (name(&destination), name(outer));
+    let (what, verb, how) = match is_update {
+        true => ("update", "update", "name the outer one with -o"),
+        false => (
+            "download",
+            "overwrite",
+            "give the outer one to -o with the ticket, not the code",
+        ),
+    };
     reporter.warn(format_args!(
-        "the update goes to {inner}, but {outer} is an earlier download too: to update that one, \
-         move the inner one away and name the outer one with -o"
+        "the {what} goes to {inner}, but {outer} is an earlier download too: to {verb} that one, \
+         move the inner one away and {how}"
     ));
 }
 

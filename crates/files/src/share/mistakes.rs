@@ -201,8 +201,8 @@ fn advice_on(
     let first = String::from_iter(folders.iter().map(|it| flag(format!("{it}/*"))));
     match first.is_empty() {
         true => format!(
-            "it is repeated or too early, and so yields to other patterns. {goal}, repeat the \
-             command with its patterns changed to{lifts}"
+            "it is repeated, comes too early, or begins with \"./\". {goal}, repeat the command \
+             with its patterns changed to{lifts}"
         ),
         false => format!(
             "an exception cannot apply inside an excluded folder. {goal}, repeat the command with \
