@@ -53,7 +53,7 @@ fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
         // The second time, the exceptions are saved already.
         for _ in 0..2 {
             let arguments = ["course", "--exclude=!/key/*/a", "--exclude", pattern];
-            assert_eq!(follow_advice(&teacher, &arguments), [0, 1], "{pattern}");
+            assert_eq!(follow_advice(&teacher, &arguments), 1, "{pattern}");
         }
     }
 }
@@ -74,20 +74,20 @@ fn the_advice_for_exceptions_shares_all_that_only_their_folder_holds_back() {
         teacher.write("course/key/sub/b", "secret");
         let mut arguments = vec!["course", "--exclude=/key/"];
         arguments.extend(patterns.iter().flat_map(|it| ["--exclude", it]));
-        assert_eq!(follow_advice(&teacher, &arguments), [0, bytes]);
+        assert_eq!(follow_advice(&teacher, &arguments), bytes);
     }
 }
 
-/// Shares `course`, and then again as each warning says. Returns the sizes of these later shares.
-fn follow_advice(teacher: &Home, arguments: &[&str]) -> Vec<u64> {
+/// Shares `course`, and then again as its only advice says. Returns the size of the second share.
+fn follow_advice(teacher: &Home, arguments: &[&str]) -> u64 {
     let said = share(teacher, arguments).err;
-    let advice = said.lines().flat_map(|it| it.split_once("changed to"));
-    let steps = advice.flat_map(|(_, it)| it.split(", and then to"));
-    Vec::from_iter(steps.map(|flags| {
-        let command = format!("peerglass share --json --network private course{flags}");
-        let shared = teacher.shell(&command).end().fine().json();
-        shared["bytes"].as_u64().unwrap()
-    }))
+    assert_eq!(said.matches("changed to").count(), 1, "{said}");
+    let (_, advice) = said.split_once("changed to").unwrap();
+    let flags = advice.lines().next().unwrap();
+    let command = format!("peerglass share --json --network private course{flags}");
+    let shared = teacher.shell(&command).end().fine();
+    assert!(!shared.err.contains("has no effect"), "{shared:?}");
+    shared.json()["bytes"].as_u64().unwrap()
 }
 
 #[test]

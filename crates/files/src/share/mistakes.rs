@@ -170,8 +170,8 @@ fn meant_by(
     find_entries(top, 1, |_, _| false, is_left_out)
 }
 
-/// Returns how to share the `entries` of `top`, and nothing else. Exact exceptions come in a command
-/// of their own, because only then do they [always](merge) apply.
+/// Returns how to share the `entries` of `top`, and nothing else. The exceptions are exact, because
+/// only then do they [always](merge) apply.
 fn advice_on(
     entries: &BTreeSet<PathBuf>,
     top: &Path,
@@ -194,21 +194,17 @@ fn advice_on(
         many @ ..MAX_LIFTED => format!("To lift {many} entries"),
         many => format!("To lift the first {many} entries"),
     };
-    let flag = |pattern: String| format!(" --exclude {}", word(pattern));
-    let lifts = folders.iter().map(|it| format!("!{it}/"));
-    let lifts = lifts.chain(lifted.iter().map(|it| format!("!{it}")));
-    let lifts = String::from_iter(lifts.map(flag));
-    let first = String::from_iter(folders.iter().map(|it| flag(format!("{it}/*"))));
-    match first.is_empty() {
-        true => format!(
-            "it is repeated, comes too early, or begins with \"./\". {goal}, repeat the command \
-             with its patterns changed to{lifts}"
-        ),
-        false => format!(
-            "an exception cannot apply inside an excluded folder. {goal}, repeat the command with \
-             its patterns changed to{first}, and then to{lifts}"
-        ),
-    }
+    let why = match folders.is_empty() {
+        true => r#"it is repeated, comes too early, or begins with "./""#,
+        false => "an exception cannot apply inside an excluded folder",
+    };
+    // Each folder is closed after it is opened, so the end of the line alone discloses nothing.
+    let way = folders
+        .iter()
+        .flat_map(|it| [format!("!{it}/"), format!("{it}/*")]);
+    let patterns = way.chain(lifted.iter().map(|it| format!("!{it}")));
+    let flags = String::from_iter(patterns.map(|it| format!(" --exclude {}", word(it))));
+    format!("{why}. {goal}, repeat the command with its patterns changed to{flags}")
 }
 
 /// Says that `pattern` matches nothing, in an error if it `is_refused`.
