@@ -166,7 +166,12 @@ pub(crate) fn undo(store: &DiskStore, saved: &Saved, copy: &Path) -> Result<Undo
 /// because the user may not have meant their files.
 pub(crate) fn empty(dir: &DataDir, copy: &Path) -> Result<Binned, Error> {
     let bin = Bin::of(copy);
-    let parts = Records::new(dir.path()).below(&resolved(copy));
+    let records = Records::new(dir.path());
+    // A bin that is there is the one that `clean` has listed, and must not be swapped for another.
+    if bin.directory().is_none() {
+        records.follow(copy);
+    }
+    let parts = records.below(&resolved(copy));
     for part in parts.iter().filter(|it| Bin::of(it).size().0 > 0) {
         let empty = Hint::new("clean").flag("--bin", part);
         let part = name(part);

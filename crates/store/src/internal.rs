@@ -55,6 +55,8 @@ expose! {
     pub trait ReasonExt for Reason {
         #[must_use]
         fn other_disk() -> Reason;
+        #[must_use]
+        fn changed_meanwhile() -> Reason;
     }
 }
 

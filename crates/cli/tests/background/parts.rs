@@ -220,6 +220,48 @@ fn a_part_that_takes_the_name_of_its_copy_has_one_record() {
 }
 
 #[test]
+fn a_part_that_goes_to_another_place_of_its_copy_gets_a_warning() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/sheet", "of that week");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let get = ["get", field(&shared, "ticket"), "week/sheet", "--overwrite"];
+    for (out, is_misplaced) in [
+        ("course", false),
+        ("course/week/sheet", false),
+        ("elsewhere", false),
+        ("course/sheet", true),
+    ] {
+        let said = run(&pupil, &[&get[..], &["-o", out]].concat()).fine().err;
+        assert_eq!(
+            said.contains("the download has it at"),
+            is_misplaced,
+            "{out}"
+        );
+    }
+}
+
+#[test]
+fn the_bin_that_clean_lists_is_the_one_that_it_empties() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    std::fs::create_dir(pupil.path("other")).unwrap();
+    for (copy, work) in [("course", "junk"), ("other/course", "an essay")] {
+        pupil.fetch(&shared, copy);
+        pupil.write(&format!("{copy}/sheet"), work);
+        let ticket = field(&shared, "ticket");
+        run(&pupil, &["get", ticket, "--overwrite", "-o", copy]).fine();
+    }
+    std::fs::remove_dir_all(pupil.path("course")).unwrap();
+    std::fs::rename(pupil.path("other/course"), pupil.path("course")).unwrap();
+    let listed = pupil.json(&["clean", "--json"])["bins"][0].clone();
+    let emptied = pupil.json(&["clean", "--json", "--bin", field(&listed, "path")]);
+    assert_eq!(emptied, listed);
+    pupil.run(&["undo", "course"]).fine();
+    assert_eq!(pupil.text("course/sheet"), "an essay");
+}
+
+#[test]
 fn emptying_the_bin_of_a_copy_names_the_bin_of_a_part_and_leaves_it() {
     let (teacher, pupil) = (Home::new(), Home::new());
     teacher.write("course/week/task", "task");

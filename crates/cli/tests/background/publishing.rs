@@ -255,13 +255,15 @@ fn an_update_takes_the_copy_that_it_runs_in_and_names_a_copy_around_its_target()
     assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));
 
     let into_outer = |flags: &[&str]| run(&pupil, &[&get[..], &["-o", "outer"], flags].concat());
-    for flag in ["--overwrite", "--update"] {
-        let printed = into_outer(&[flag]).fine().err;
-        assert!(
-            printed.contains("outer is an earlier download too"),
-            "{printed}"
-        );
-    }
+    let says = "is an earlier download too";
+    assert!(!into_outer(&["--overwrite"]).fine().err.contains(says));
+    let printed = into_outer(&["--update"]).fine().err;
+    assert!(printed.contains(&format!("outer {says}")), "{printed}");
+    let nested = run(
+        &pupil,
+        &[&get[..], &["--overwrite", "-oouter/course"]].concat(),
+    );
+    assert!(nested.fine().err.contains(&format!("course {says}")));
     std::fs::remove_dir_all(pupil.path("outer/course")).unwrap();
     into_outer(&["--update"]).fine();
     assert!(tree(&pupil.path("outer")) == tree(&teacher.path("course")));

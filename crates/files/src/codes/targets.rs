@@ -93,7 +93,10 @@ pub(super) fn warn_of_outer_copy(
     reporter: &Reporter,
 ) {
     let destination = std::path::absolute(destination).unwrap_or_default();
-    let Some(outer) = destination.parent().filter(|it| Records::new(dir).has(it)) else {
+    // To overwrite one entry of a download is common.
+    let is_suspect = |outer: &&Path| is_update || outer.file_name() == destination.file_name();
+    let outer = destination.parent().filter(is_suspect);
+    let Some(outer) = outer.filter(|it| Records::new(dir).has(it)) else {
         return;
     };
     let (inner, outer) = (name(&destination), name(outer));

@@ -141,10 +141,16 @@ impl Policy {
             }
         };
         let merges = self.update && target.out.symlink_metadata().is_ok();
-        if self.update && !merges && !self.is_unattended && self.patterns.is_none() {
+        if (self.update || get.overwrite) && !self.is_unattended && self.patterns.is_none() {
             let (policy, out) = (self.clone(), target.out.clone());
+            let is_first = target.record.is_empty();
             blocking(move || {
-                doubt::warn_of_nesting(&out, &policy);
+                if policy.update && !merges {
+                    doubt::warn_of_nesting(&out, &policy);
+                }
+                if is_first {
+                    doubt::warn_of_misplaced_part(&out, &policy);
+                }
                 Ok(())
             })
             .await?;

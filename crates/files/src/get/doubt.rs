@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use peerglass_core::internal::escape::word;
-use peerglass_store::update::{Doubt, Origin, Records};
+use peerglass_store::update::{Doubt, Origin, Record, Records};
 
 use super::destination::Policy;
 use crate::error::{Code, Error, Held};
+use crate::output_paths::is_same_path;
 use crate::report::Reporter;
 use crate::text::{count, name};
 
@@ -76,6 +77,23 @@ pub(super) fn report_unrecorded(
         "there is no record of an earlier download to {}: nothing in it is removed{rest}",
         name(out)
     ));
+}
+
+/// Warns if a part of a download is about to be written elsewhere in that download. It blocks.
+pub(super) fn warn_of_misplaced_part(out: &Path, policy: &Policy) {
+    let with_place = |outer: Record| Some((outer.place_of(&policy.origin)?, outer));
+    if let Some((place, outer)) = policy.records.above(out).find_map(with_place)
+        && place != outer.destination()
+        && !is_same_path(&place, out)
+    {
+        policy.reporter.warn(format_args!(
+            "this goes to {}, although the download has it at {}: to change that one, give {} \
+             to -o",
+            name(out),
+            name(&place),
+            word(outer.destination())
+        ));
+    }
 }
 
 /// Warns if an update finds nothing at `out`, and puts a whole share inside a download from the

@@ -111,6 +111,7 @@ fn remedy(entry: &download::LeftOut, overwrite: bool) -> &'static str {
             "fetch the folder that is another disk by itself: add its PATH and `--update -o \
              FOLDER`. If the sender has removed such an entry, move it away yourself"
         }
+        Reason::Refused(_) if entry.why == Reason::changed_meanwhile() => "run the command again",
         Reason::Refused(_) if is_read_only(&entry.path) => CLEAR_READ_ONLY,
         Reason::Refused(_) if cfg!(windows) => {
             "close the programs that use these files and run the command again, or give another \

@@ -58,6 +58,11 @@ impl Reason {
         Self::Refused("it is on another disk than the top of the download".to_owned())
     }
 
+    /// As [`Reason::other_disk`].
+    pub(crate) fn changed_meanwhile() -> Self {
+        Self::Refused("its file was moved or edited during the update".to_owned())
+    }
+
     /// Classifies an error that occurred while creating one entry. Returns `None` if it affects the
     /// whole download, as with a full or disconnected disk.
     pub(crate) fn of(error: &io::Error) -> Option<Self> {

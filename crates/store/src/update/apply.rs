@@ -235,14 +235,14 @@ impl Update {
             && matches_entry(&under(&self.out, subpath), entry).unwrap_or(false)
     }
 
-    /// Renames a file. An edit that was made since the scan moves with the file.
+    /// Renames a file, unless it was edited since the scan. The next update then fetches `entry`.
     fn move_file(&mut self, source: &Path, subpath: &Path, entry: &Entry) -> io::Result<()> {
         let from = under(&self.out, source);
-        if !is_reachable(&self.out, source) || !exists(&from)? {
-            return Err(ErrorKind::NotFound.into());
-        }
         let cached = self.record.cached.remove(source);
         let is_unchanged = cached.is_some_and(|cached| cached.is_current(&from));
+        if !is_reachable(&self.out, source) || !is_unchanged && !matches_entry(&from, entry)? {
+            return Err(ErrorKind::NotFound.into());
+        }
         let to = under(&self.out, subpath);
         let change = self.make_way_for(&from, subpath)?;
         if change == Some(Change::Replaced) {
@@ -368,7 +368,7 @@ impl Update {
             return Ok(());
         };
         let why = match error.kind() {
-            ErrorKind::NotFound => Reason::Refused("it was moved during the update".to_owned()),
+            ErrorKind::NotFound => Reason::changed_meanwhile(),
             _ => match Reason::of(&error) {
                 Some(why) => why,
                 None => return Err(StorageError::new(doing, &under(&self.out, subpath), error)),

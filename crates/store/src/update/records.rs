@@ -60,7 +60,7 @@ impl Records {
     }
 
     /// If a copy was moved to `out` or to a folder above it, moves its record and bin there too.
-    pub(super) fn follow(&self, out: &Path) {
+    pub fn follow(&self, out: &Path) {
         let known = BTreeSet::from_iter(self.files().filter_map(|it| read_identity(&it)));
         let mut copies = folders_above(out);
         copies.retain(|it| lasting_identity(it).is_some_and(|it| known.contains(&it)));
@@ -134,7 +134,7 @@ impl Records {
             let bin = Bin::of(&record.destination);
             expire(&bin, now);
             if bin.size().0 > 0 {
-                bins.insert(record.destination, bin);
+                bins.insert(bin.copy().to_owned(), bin);
             } else if is_gone(&record.destination) {
                 // A leftover is harmless.
                 let _ = fs::remove_file(record.file);

@@ -21,11 +21,11 @@ impl Records {
         records.filter(|it| !it.is_empty())
     }
 
-    /// Returns the destinations inside `copy`, which may have been moved there.
+    /// Returns the destinations inside `copy`.
     #[must_use]
     pub fn below(&self, copy: &Path) -> BTreeSet<PathBuf> {
-        self.follow(copy);
-        let is_below = |it: &PathBuf| it != copy && it.starts_with(copy);
+        // `copy/week/..` is a misfiled record of the copy itself.
+        let is_below = |it: &PathBuf| it != copy && it.starts_with(copy) && !it.ends_with("..");
         BTreeSet::from_iter(self.destinations().filter(is_below))
     }
 
@@ -74,6 +74,7 @@ impl Records {
     /// Returns the part of `copy` that has been changed by its own path after all other changes.
     #[must_use]
     pub fn last_changed_part(&self, copy: &Path) -> Option<PathBuf> {
+        self.follow(copy);
         let here = resolved(copy);
         let below = self.below(&here).into_iter();
         let (outer, since) = (
@@ -93,6 +94,15 @@ impl Records {
 }
 
 impl Record {
+    /// Returns where this copy has the part that comes from `origin`, if it was delivered.
+    #[must_use]
+    pub fn place_of(&self, origin: &Origin) -> Option<PathBuf> {
+        let part = Path::new(origin.part.as_ref()?);
+        let subpath = part.strip_prefix(self.origin.part.as_ref()?).ok()?;
+        let has_it = is_part(&self.origin, subpath, origin) && self.entries.contains_key(subpath);
+        has_it.then(|| under(&self.destination, subpath))
+    }
+
     /// Adds the entries of `other`, whose paths `translate` into those of this record.
     fn add_from(
         &mut self,

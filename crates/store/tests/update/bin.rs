@@ -170,6 +170,22 @@ fn a_file_that_another_update_has_brought_meanwhile_is_not_displaced() {
 }
 
 #[test]
+fn a_file_that_is_edited_during_an_update_is_not_moved() {
+    let term = Term::with(&["old", "stays"]);
+    fs::rename(term.sender().join("old"), term.sender().join("new")).unwrap();
+    let root = term.publish();
+    let (update, _) = term.plan(root).unwrap();
+    write(&term.out, "old", "my work");
+    assert_eq!(term.finish(update).left_out.len(), 1);
+    let expected = [("new", Change::Added), ("old", Change::Kept)];
+    assert_eq!(changes(&term.update(root)), expected);
+    assert_eq!(
+        ["new", "old"].map(|it| text(&term.out, it)),
+        ["old", "my work"]
+    );
+}
+
+#[test]
 fn an_incomplete_update_removes_nothing() {
     let term = Term::with(&["anchor", "draft"]);
     term.withdraw("draft");
