@@ -72,22 +72,28 @@ fn the_advice_for_exceptions_shares_all_that_only_their_folder_holds_back() {
         teacher.write("course/key/a1", "1");
         teacher.write("course/key/sub/a2", "22");
         teacher.write("course/key/sub/b", "secret");
-        let mut arguments = vec!["course", "--exclude=/key/"];
+        teacher.write("course/exam", "secret");
+        let mut arguments = vec!["course", "--exclude=exam", "--exclude=/key/"];
         arguments.extend(patterns.iter().flat_map(|it| ["--exclude", it]));
         assert_eq!(follow_advice(&teacher, &arguments), bytes);
     }
 }
 
-/// Shares `course`, and then again as its only advice says. Returns the size of the second share.
+/// Shares `course`, and then again as its only advice says. Returns the size of that share.
 fn follow_advice(teacher: &Home, arguments: &[&str]) -> u64 {
     let said = share(teacher, arguments).err;
     assert_eq!(said.matches("changed to").count(), 1, "{said}");
     let (_, advice) = said.split_once("changed to").unwrap();
     let flags = advice.lines().next().unwrap();
-    let command = format!("peerglass share --json --network private course{flags}");
-    let shared = teacher.shell(&command).end().fine();
-    assert!(!shared.err.contains("has no effect"), "{shared:?}");
-    shared.json()["bytes"].as_u64().unwrap()
+    // The patterns of the first command are not saved if it is interrupted, or has `--once`.
+    let sizes = ["", " --exclude '!*'"].map(|forget| {
+        let command = format!("peerglass share --json --network private course{forget}{flags}");
+        let shared = teacher.shell(&command).end().fine();
+        assert!(!shared.err.contains("has no effect"), "{shared:?}");
+        shared.json()["bytes"].as_u64().unwrap()
+    });
+    assert_eq!(sizes[0], sizes[1], "{flags}");
+    sizes[0]
 }
 
 #[test]

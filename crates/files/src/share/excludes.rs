@@ -227,10 +227,9 @@ impl Excludes {
 /// repeated exception takes along the exclusions that were added after it, unless the command
 /// orders them itself, or does nothing but name entries to lift.
 pub(super) fn merge(saved: &[String], given: &[String]) -> Vec<String> {
-    let is_lifting = given.iter().all(|it| match it.strip_prefix('!') {
-        Some(rule) => is_exact(rule) && (is_anchored(rule) || saved.iter().any(|it| it == rule)),
-        // `!/key/` with `/key/*` only makes way for the entries that are named.
-        None => (it.strip_suffix("/*")).is_some_and(|up| given.contains(&format!("!{up}/"))),
+    let is_lifting = given.iter().all(|it| {
+        let rule = it.strip_prefix('!').filter(|it| is_exact(it));
+        rule.is_some_and(|rule| is_anchored(rule) || saved.iter().any(|it| it == rule))
     });
     let with_successors = |pattern| {
         let later = saved

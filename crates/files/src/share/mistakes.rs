@@ -100,7 +100,8 @@ pub(super) fn warn_of_unused_exceptions(
 ) -> Result<(), Error> {
     let mut exclusions = [earlier, given].concat();
     exclusions.retain(|it| !is_negation(it));
-    let excludes = excluder(path, &merge(earlier, given))?;
+    let mut patterns = merge(earlier, given);
+    let excludes = excluder(path, &patterns)?;
     let (mut blocked, mut entries) = (Vec::new(), BTreeSet::new());
     for exception in given
         .iter()
@@ -129,6 +130,7 @@ pub(super) fn warn_of_unused_exceptions(
             )),
             false => blocked.push(format!("{exception:?}")),
         }
+        patterns.retain(|it| it != exception);
         entries.extend(meant);
     }
     // One advice covers all, because closing a folder for a second entry would withdraw the first.
@@ -137,10 +139,12 @@ pub(super) fn warn_of_unused_exceptions(
         [one] => format!("the pattern {one}"),
         all => format!("each of the patterns {}", all.join(", ")),
     };
+    // In a command, it would also lift the patterns of the folders above and below.
+    patterns.retain(|it| it != INCLUDE_ALL || given.contains(it));
     reporter.warn(format_args!(
         "{subject} has no effect on {}: {}",
         name(path),
-        advice_on(&entries, path, excludes)
+        advice_on(&entries, path, patterns, excludes)
     ));
     Ok(())
 }
@@ -170,11 +174,12 @@ fn meant_by(
     find_entries(top, 1, |_, _| false, is_left_out)
 }
 
-/// Returns how to share the `entries` of `top`, and nothing else. The exceptions are exact, because
-/// only then do they [always](merge) apply.
+/// Returns how to share the `entries` of `top`, and nothing else. It repeats all `patterns`,
+/// because they may not get saved, and so that the command [orders them itself](merge).
 fn advice_on(
     entries: &BTreeSet<PathBuf>,
     top: &Path,
+    mut patterns: Vec<String>,
     excludes: impl Fn(&Path, bool) -> bool,
 ) -> String {
     let (mut folders, mut lifted) = (BTreeSet::new(), BTreeSet::new());
@@ -202,8 +207,10 @@ fn advice_on(
     let way = folders
         .iter()
         .flat_map(|it| [format!("!{it}/"), format!("{it}/*")]);
-    let patterns = way.chain(lifted.iter().map(|it| format!("!{it}")));
-    let flags = String::from_iter(patterns.map(|it| format!(" --exclude {}", word(it))));
+    let added = Vec::from_iter(way.chain(lifted.iter().map(|it| format!("!{it}"))));
+    patterns.retain(|it| !added.contains(it));
+    patterns.extend(added);
+    let flags = String::from_iter(patterns.iter().map(|it| format!(" --exclude {}", word(it))));
     format!("{why}. {goal}, repeat the command with its patterns changed to{flags}")
 }
 
