@@ -167,9 +167,11 @@ pub(crate) fn undo(store: &DiskStore, saved: &Saved, copy: &Path) -> Result<Undo
 pub(crate) fn empty(dir: &DataDir, copy: &Path) -> Result<Binned, Error> {
     let bin = Bin::of(copy);
     let records = Records::new(dir.path());
-    // A bin that is there is the one that `clean` has listed, and must not be swapped for another.
-    if bin.directory().is_none() {
-        records.follow(copy);
+    let doing = || format!("empty the bin of {}", name(copy));
+    if records.claim_bin(copy) {
+        let why = "this copy has taken the place of another, so either bin may be meant: run \
+                   `peerglass clean`, which lists both, and choose one";
+        return Err(Error::new(Code::Failed, doing(), why));
     }
     let parts = records.below(&resolved(copy));
     for part in parts.iter().filter(|it| Bin::of(it).size().0 > 0) {
@@ -179,7 +181,6 @@ pub(crate) fn empty(dir: &DataDir, copy: &Path) -> Result<Binned, Error> {
             "{part} has a bin of its own: `{empty}` deletes it"
         ));
     }
-    let doing = || format!("empty the bin of {}", name(copy));
     if bin.directory().is_none() {
         let why = "it has none: give the path of the download, which `peerglass clean` lists";
         return Err(Error::new(Code::NotFound, doing(), why));

@@ -242,7 +242,7 @@ fn a_part_that_goes_to_another_place_of_its_copy_gets_a_warning() {
 }
 
 #[test]
-fn the_bin_that_clean_lists_is_the_one_that_it_empties() {
+fn no_bin_is_emptied_at_a_path_whose_copy_has_just_been_replaced() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);
     std::fs::create_dir(pupil.path("other")).unwrap();
@@ -254,9 +254,13 @@ fn the_bin_that_clean_lists_is_the_one_that_it_empties() {
     }
     std::fs::remove_dir_all(pupil.path("course")).unwrap();
     std::fs::rename(pupil.path("other/course"), pupil.path("course")).unwrap();
-    let listed = pupil.json(&["clean", "--json"])["bins"][0].clone();
-    let emptied = pupil.json(&["clean", "--json", "--bin", field(&listed, "path")]);
-    assert_eq!(emptied, listed);
+    let refused = pupil.run(&["clean", "--bin", "course"]);
+    refused.fails(1, &["either bin may be meant"]);
+    let listed = pupil.json(&["clean", "--json"])["bins"].clone();
+    assert_eq!([&listed[0]["bytes"], &listed[1]["bytes"]], [8, 4]);
+    pupil
+        .run(&["clean", "--bin", field(&listed[1], "path")])
+        .fine();
     pupil.run(&["undo", "course"]).fine();
     assert_eq!(pupil.text("course/sheet"), "an essay");
 }

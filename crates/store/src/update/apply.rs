@@ -15,7 +15,7 @@ use super::scan::{KnownContent, matches_entry};
 use crate::download::{LeftOut, Reason, keep_restrictions, merge_mode, part_path};
 use crate::error::IoContext;
 use crate::paths::{disk_of, exists, is_directory, is_reachable, under, with_suffix};
-use crate::platform::{sync_directory, sync_disk};
+use crate::platform::{lasting_identity, sync_directory, sync_disk};
 use crate::tree::{Entry, Kind, Nodes};
 use crate::{Download, Metadata, StorageError, private};
 
@@ -73,6 +73,11 @@ impl Update {
                 .continue_value()
                 .ok_or(UpdateError::Cancelled)
         };
+        // The plan would not fit another directory. An editor may save a single file as a new one.
+        let is_same = is_directory(&self.out) && lasting_identity(&self.out) == self.identity;
+        if self.tree.entries[Path::new("")].is_directory() && !is_same {
+            return Err(UpdateError::Replaced);
+        }
         let unit = |path: &PathBuf| repository_of(path).unwrap_or(path).to_owned();
         let is_skipped = is_within(&Vec::from_iter(skipped.iter().map(unit)));
         let mut wanted = std::mem::take(&mut self.wanted);

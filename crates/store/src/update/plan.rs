@@ -22,6 +22,7 @@ use crate::download::{ListingCache, Reason, canonical, is_same_entry, part_path}
 use crate::error::IoContext;
 use crate::own::is_reserved;
 use crate::paths::{is_reachable, joined, under};
+use crate::platform::lasting_identity;
 use crate::platform::names::is_storable;
 use crate::tree::Tree;
 use crate::{Cid, DiskStore, DownloadError, StorageError};
@@ -39,6 +40,11 @@ pub enum UpdateError {
         path = .0.display()
     )]
     OtherKind(PathBuf),
+    /// The destination is no longer the directory that the update was planned for.
+    #[error(
+        "it was moved or deleted during the update: run the command again, with its present path"
+    )]
+    Replaced,
     /// The destination of an undo does not exist.
     #[error("it was moved or deleted: move it back, or take single files from {}", .0.display())]
     Missing(PathBuf),
@@ -71,6 +77,8 @@ impl From<DownloadError> for UpdateError {
 pub struct Update {
     pub(super) store: DiskStore,
     pub(super) out: PathBuf,
+    /// The identity that `out` had when it was scanned.
+    pub(super) identity: Option<Vec<u8>>,
     pub(super) tree: Tree,
     pub(super) record: Record,
     pub(super) staging: Staging,
@@ -116,6 +124,7 @@ impl Update {
             operation: Operation::new(Bin::of(&out)),
             origin,
             delivered_files: 0,
+            identity: lasting_identity(&out),
             out,
             tree,
             record,

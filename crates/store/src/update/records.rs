@@ -59,13 +59,24 @@ impl Records {
         self.load(out)
     }
 
+    /// Brings the bin of a copy that was moved to `out` there. Returns whether it has taken the
+    /// place of the bin of another copy.
+    #[must_use]
+    pub fn claim_bin(&self, out: &Path) -> bool {
+        let bin = || lasting_identity(&Bin::of(out).directory()?);
+        let before = bin();
+        self.follow(out);
+        before.is_some() && before != bin()
+    }
+
     /// If a copy was moved to `out` or to a folder above it, moves its record and bin there too.
-    pub fn follow(&self, out: &Path) {
+    pub(super) fn follow(&self, out: &Path) {
         let known = BTreeSet::from_iter(self.files().filter_map(|it| read_identity(&it)));
-        let mut copies = folders_above(out);
+        let out = self.empty(out).destination;
+        let mut copies = folders_above(&out);
         copies.retain(|it| lasting_identity(it).is_some_and(|it| known.contains(&it)));
         // The outer copy comes first, because the bin of an inner one has moved with it.
-        for out in copies.iter().rev().map(PathBuf::as_path).chain([out]) {
+        for out in copies.iter().rev().chain([&out]) {
             if self.moved_to(out).is_none() {
                 continue;
             }

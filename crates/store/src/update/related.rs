@@ -74,8 +74,8 @@ impl Records {
     /// Returns the part of `copy` that has been changed by its own path after all other changes.
     #[must_use]
     pub fn last_changed_part(&self, copy: &Path) -> Option<PathBuf> {
-        self.follow(copy);
         let here = resolved(copy);
+        self.follow(&here);
         let below = self.below(&here).into_iter();
         let (outer, since) = (
             LazyCell::new(|| self.load(copy)),

@@ -6,7 +6,9 @@ use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use peerglass_store::update::{Bin, Change, Doubt, Origin, Reverted, Update, expire, undo};
+use peerglass_store::update::{
+    Bin, Change, Doubt, Origin, Reverted, Update, UpdateError, expire, undo,
+};
 use peerglass_store::{Download, import};
 
 use super::{Term, changes, text, write};
@@ -183,6 +185,28 @@ fn a_file_that_is_edited_during_an_update_is_not_moved() {
         ["new", "old"].map(|it| text(&term.out, it)),
         ["old", "my work"]
     );
+}
+
+#[test]
+fn an_update_stops_if_its_copy_is_renamed_meanwhile_and_resumes_there() {
+    for is_replaced in [false, true] {
+        let mut term = Term::with(&["task", "stays"]);
+        write(&term.sender(), "task", "the second");
+        let root = term.publish();
+        let (mut update, _) = term.plan(root).unwrap();
+        term.stage(&update);
+        let renamed = term.out.with_file_name("renamed");
+        fs::rename(&term.out, &renamed).unwrap();
+        if is_replaced {
+            fs::create_dir(&term.out).unwrap();
+        }
+        let applied = update.apply(&[], true, &mut || ControlFlow::Continue(()));
+        assert!(matches!(applied, Err(UpdateError::Replaced)));
+        assert!(!term.out.join("task").exists());
+        drop(update);
+        term.out = renamed;
+        assert_eq!(changes(&term.update(root)), [("task", Change::Replaced)]);
+    }
 }
 
 #[test]
