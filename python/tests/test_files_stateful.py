@@ -69,6 +69,13 @@ def test_a_held_version_does_not_count_as_complete_after_a_download_of_its_ticke
 
 
 @pytest.mark.long
+def test_a_publisher_that_restarts_just_after_many_publications_is_still_followed() -> None:
+    revision = [{"do": "write", "user": "anna"}, {"do": "share"}]
+    following = [{"do": "keep"}, {"do": "calm"}]
+    check([*20 * [{"do": "share"}], *following, *revision, {"do": "kill", "user": "anna"}])
+
+
+@pytest.mark.long
 def test_an_update_of_a_renamed_copy_is_undone_under_its_first_name() -> None:
     revision = [{"do": "write", "user": "anna"}, {"do": "share"}]
     update = {"do": "get", "update": True, "moved": True, "undo": True}

@@ -127,12 +127,10 @@ impl Node {
         let published = self.store().published().map_err(disk::PublishError::from)?;
         let folder = published.map_or(folder, |it| it.folder);
         let now = Time::from_nanos(unix_time().as_nanos() as u64);
-        let record = Record::new(
-            format!("{FOLDER}{folder}"),
-            number.max(now.as_secs()),
-            now,
-            VALIDITY,
-        );
+        // After a restart, only the clock may tell the last number. It has to count faster than a
+        // user can publish, or followers would take the next record for an old one.
+        let number = number.max(now.as_nanos() / 1_000_000);
+        let record = Record::new(format!("{FOLDER}{folder}"), number, now, VALIDITY);
         let record = record.sign(&self.inner.key)?;
         self.put_value(key, record).await?;
         Ok(())

@@ -26,23 +26,20 @@ pub(super) fn walk(
     measure_except(path, &options, &excludes).blaming_input(super::sharing)
 }
 
-/// Returns the first `most` entries below `path` that match, outside each other and what `excludes`
-/// leaves out.
-pub(super) fn find_entries(
+/// Returns the first entry below `path` that `matches`, outside what `excludes` leaves out.
+pub(super) fn find_entry(
     path: &Path,
-    most: usize,
     excludes: impl Fn(&Path, bool) -> bool + Sync,
     matches: impl Fn(&Path, bool) -> bool + Sync,
-) -> Result<Vec<PathBuf>, Error> {
-    let mut found = Vec::new();
+) -> Result<Option<PathBuf>, Error> {
+    let mut found = None;
     walk(path, true, |entry, is_directory| {
-        // Skipping every entry after the last match ends the walk.
-        if found.len() == most || excludes(entry, is_directory) {
+        // Skipping every entry after the first match ends the walk.
+        if found.is_some() || excludes(entry, is_directory) {
             return true;
         }
-        let is_match = matches(entry, is_directory);
-        found.extend(is_match.then(|| entry.to_owned()));
-        is_match
+        found = matches(entry, is_directory).then(|| entry.to_owned());
+        found.is_some()
     })?;
     Ok(found)
 }
