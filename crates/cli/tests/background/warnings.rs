@@ -52,48 +52,50 @@ fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
         }
         // The second time, the exceptions are saved already.
         for _ in 0..2 {
-            let arguments = ["course", "--exclude=!/key/*/a", "--exclude", pattern];
-            assert_eq!(follow_advice(&teacher, &arguments), 1, "{pattern}");
+            share(&teacher, &["course", "--exclude", pattern]).fine();
+            assert_eq!(follow_advice(&teacher, &[], &["!/key/*/a"]), 1, "{pattern}");
         }
     }
 }
 
 #[test]
-fn the_advice_for_exceptions_shares_all_that_only_their_folder_holds_back() {
+fn the_advice_for_exceptions_shares_what_only_their_folder_has_held_back() {
     for (patterns, bytes) in [
-        (&["!/key/a1", "!/key/sub/a2"][..], 3),
+        (&["!/key/a1", "!/key/a2", "!/key/sub/a3"][..], 7),
         (&["!a?"], 3),
         (&["!a?", "*1"], 2),
-        (&["!a?", "sub/"], 1),
-        (&["!/key/sub", "!/key/sub/a2"], 8),
+        (&["!/key/sub", "!/key/a1"], 11),
     ] {
         let teacher = Home::new();
         let _daemon = node(&teacher, &[]);
-        teacher.write("course/key/a1", "1");
-        teacher.write("course/key/sub/a2", "22");
-        teacher.write("course/key/sub/b", "secret");
+        for (file, text) in [
+            ("a1", "1"),
+            ("a2", "22"),
+            ("sub/a3", "4444"),
+            ("sub/b", "secret"),
+        ] {
+            teacher.write(&format!("course/key/{file}"), text);
+        }
         teacher.write("course/exam", "secret");
-        let mut arguments = vec!["course", "--exclude=exam", "--exclude=/key/"];
-        arguments.extend(patterns.iter().flat_map(|it| ["--exclude", it]));
-        assert_eq!(follow_advice(&teacher, &arguments), bytes);
+        assert_eq!(follow_advice(&teacher, &["exam", "/key/"], patterns), bytes);
     }
 }
 
-/// Shares `course`, and then again as its only advice says. Returns the size of that share.
-fn follow_advice(teacher: &Home, arguments: &[&str]) -> u64 {
-    let said = share(teacher, arguments).err;
-    assert_eq!(said.matches("changed to").count(), 1, "{said}");
-    let (_, advice) = said.split_once("changed to").unwrap();
-    let flags = advice.lines().next().unwrap();
-    // The patterns of the first command are not saved if it is interrupted, or has `--once`.
-    let sizes = ["", " --exclude '!*'"].map(|forget| {
-        let command = format!("peerglass share --json --network private course{forget}{flags}");
-        let shared = teacher.shell(&command).end().fine();
-        assert!(!shared.err.contains("has no effect"), "{shared:?}");
-        shared.json()["bytes"].as_u64().unwrap()
-    });
-    assert_eq!(sizes[0], sizes[1], "{flags}");
-    sizes[0]
+/// Shares `course` with both lists of patterns, and then with those of the only advice between
+/// them. Returns the size of that share.
+fn follow_advice(teacher: &Home, before: &[&str], after: &[&str]) -> u64 {
+    let flags = |all: &[&str]| String::from_iter(all.iter().map(|it| format!(" --exclude '{it}'")));
+    let share = |flags: String| {
+        let command = format!("peerglass share --json --network private course{flags}");
+        teacher.shell(&command).end().fine()
+    };
+    let said = share(flags(before) + &flags(after)).err;
+    assert_eq!(said.matches("the exceptions:").count(), 1, "{said}");
+    let (_, advice) = said.split_once("the exceptions:").unwrap();
+    let advised = flags(before) + advice.lines().next().unwrap();
+    let shared = share(advised + &flags(after));
+    assert!(!shared.err.contains("has no effect"), "{shared:?}");
+    shared.json()["bytes"].as_u64().unwrap()
 }
 
 #[test]

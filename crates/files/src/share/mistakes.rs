@@ -7,16 +7,13 @@ use std::path::{Path, PathBuf};
 use peerglass_core::internal::escape::word;
 
 use super::excludes::{INCLUDE_ALL, NAMED, merge};
-use super::walk::find_entries;
+use super::walk::find_entry;
 use crate::error::{Code, Error};
 use crate::options::share::ShareOptions;
-use crate::patterns::{check_excludes, excluder, is_anchored, is_exact, is_negation, literal};
+use crate::patterns::{check_excludes, excluder, is_anchored, is_negation, literal};
 use crate::report::Reporter;
 use crate::stores::resolved;
 use crate::text::name;
-
-/// The maximum number of entries that the advice for one exception lifts.
-const MAX_LIFTED: usize = 20;
 
 /// Checks the patterns of `options` against `paths`, which were shared with the `known` ones.
 pub(super) fn check(
@@ -83,7 +80,7 @@ fn location(path: &Path) -> PathBuf {
 fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
     for path in paths {
         let matches = excluder(path, &[pattern.to_owned()])?;
-        if !find_entries(path, 1, |_, _| false, matches)?.is_empty() {
+        if find_entry(path, |_, _| false, matches)?.is_some() {
             return Ok(true);
         }
     }
@@ -100,9 +97,8 @@ pub(super) fn warn_of_unused_exceptions(
 ) -> Result<(), Error> {
     let mut exclusions = [earlier, given].concat();
     exclusions.retain(|it| !is_negation(it));
-    let mut patterns = merge(earlier, given);
-    let excludes = excluder(path, &patterns)?;
-    let (mut blocked, mut entries) = (Vec::new(), BTreeSet::new());
+    let excludes = excluder(path, &merge(earlier, given))?;
+    let (mut blocked, mut folders) = (Vec::new(), BTreeSet::new());
     for exception in given
         .iter()
         .filter(|it| is_negation(it) && *it != INCLUDE_ALL)
@@ -118,20 +114,31 @@ pub(super) fn warn_of_unused_exceptions(
         let is_back = |entry: &Path, is_directory: bool| {
             without(entry, is_directory) && !with(entry, is_directory)
         };
-        if !find_entries(path, 1, &excludes, is_back)?.is_empty() {
+        if find_entry(path, &excludes, is_back)?.is_some() {
             continue;
         }
-        let meant = meant_by(exception, path, &excludes)?;
-        match meant.is_empty() {
-            true => reporter.warn(format_args!(
-                "the pattern {exception:?} has no effect on {}: it must match what one of this \
-                 share's own patterns excludes",
-                name(path)
-            )),
-            false => blocked.push(format!("{exception:?}")),
-        }
-        patterns.retain(|it| it != exception);
-        entries.extend(meant);
+        let matches = excluder(path, &[exception[1..].to_owned()])?;
+        let is_left_out = |entry: &Path, is_directory| {
+            matches(entry, is_directory)
+                && (excludes(entry, is_directory) || !way_to(entry, path, &excludes).is_empty())
+        };
+        let meant = find_entry(path, |_, _| false, is_left_out)?;
+        let why = match meant.map(|it| way_to(&it, path, &excludes)) {
+            None => "it must match what one of this share's own patterns excludes",
+            Some(_) if exception.starts_with("!./") => "write it without the dot",
+            Some(way) if way.is_empty() => {
+                "a later pattern overrides it. Give both, with the exception last"
+            }
+            Some(way) => {
+                blocked.push(format!("{exception:?}"));
+                folders.extend(way);
+                continue;
+            }
+        };
+        let path = name(path);
+        reporter.warn(format_args!(
+            "the pattern {exception:?} has no effect on {path}: {why}"
+        ));
     }
     // One advice covers all, because closing a folder for a second entry would withdraw the first.
     let subject = match &blocked[..] {
@@ -139,79 +146,47 @@ pub(super) fn warn_of_unused_exceptions(
         [one] => format!("the pattern {one}"),
         all => format!("each of the patterns {}", all.join(", ")),
     };
-    // In a command, it would also lift the patterns of the folders above and below.
-    patterns.retain(|it| it != INCLUDE_ALL || given.contains(it));
+    let added = opening(&folders, path, earlier)?;
     reporter.warn(format_args!(
-        "{subject} has no effect on {}: {}",
+        "{subject} has no effect on {}, because it is for an excluded folder. To exclude that \
+         folder's entries instead, repeat the command, and put these after its pattern and before \
+         the exceptions:{}",
         name(path),
-        advice_on(&entries, path, patterns, excludes)
+        String::from_iter(added.iter().map(|it| format!(" --exclude {}", word(it))))
     ));
     Ok(())
 }
 
-/// Returns the entries of `top` that `exception` matches, and that only one excluded folder holds
-/// back. If there are none, returns the first that is left out for any reason.
-fn meant_by(
-    exception: &str,
-    top: &Path,
-    excludes: impl Fn(&Path, bool) -> bool + Sync,
-) -> Result<Vec<PathBuf>, Error> {
-    let matches = excluder(top, &[exception[1..].to_owned()])?;
-    let closed_above = |entry: &Path| {
-        let above = entry.ancestors().skip(1);
-        above.filter(|up| excludes(up, true)).count()
-    };
-    let is_held_back = |entry: &Path, is_directory| {
-        matches(entry, is_directory) && !excludes(entry, is_directory) && closed_above(entry) == 1
-    };
-    let held_back = find_entries(top, MAX_LIFTED, |_, _| false, is_held_back)?;
-    if !held_back.is_empty() {
-        return Ok(held_back);
-    }
-    let is_left_out = |entry: &Path, is_directory| {
-        matches(entry, is_directory) && (excludes(entry, is_directory) || closed_above(entry) > 0)
-    };
-    find_entries(top, 1, |_, _| false, is_left_out)
+/// Returns the subpaths of the folders above `entry`, from the first that is excluded from `top`.
+fn way_to(entry: &Path, top: &Path, excludes: impl Fn(&Path, bool) -> bool) -> Vec<PathBuf> {
+    let above = entry.ancestors().skip(1);
+    let above = Vec::from_iter(above.map_while(|it| it.strip_prefix(top).ok()));
+    let is_open = |it: &&Path| !excludes(&top.join(it), true);
+    let way = above.into_iter().rev().skip_while(is_open);
+    way.map(Path::to_owned).collect()
 }
 
-/// Returns how to share the `entries` of `top`, and nothing else. It repeats all `patterns`,
-/// because they may not get saved, and so that the command [orders them itself](merge).
-fn advice_on(
-    entries: &BTreeSet<PathBuf>,
+/// Returns the patterns that exclude the entries of the `folders` of `top`, instead of the folders.
+/// They share no file by themselves, so no way of following the advice discloses one.
+fn opening(
+    folders: &BTreeSet<PathBuf>,
     top: &Path,
-    mut patterns: Vec<String>,
-    excludes: impl Fn(&Path, bool) -> bool,
-) -> String {
-    let (mut folders, mut lifted) = (BTreeSet::new(), BTreeSet::new());
-    let is_outermost = |it: &&PathBuf| !it.ancestors().skip(1).any(|up| entries.contains(up));
-    for entry in entries.iter().filter(is_outermost) {
-        let subpaths = entry.ancestors().map_while(|it| it.strip_prefix(top).ok());
-        let subpaths = Vec::from_iter(subpaths.take_while(|it| is_exact(&literal(it))));
-        let is_open = |it: &&Path| !excludes(&top.join(it), top.join(it).is_dir());
-        let closed = subpaths.into_iter().rev().skip_while(is_open);
-        let mut closed = Vec::from_iter(closed.map(literal));
-        lifted.extend(closed.pop());
-        folders.extend(closed);
+    earlier: &[String],
+) -> Result<Vec<String>, Error> {
+    let mut patterns = Vec::new();
+    for folder in folders {
+        let open = format!("!{}/", literal(folder));
+        // A repeated exception [yields](merge) to later patterns, unless the command repeats them.
+        let later = earlier.iter().skip_while(|it| **it != open);
+        for pattern in later.filter(|it| !is_negation(it)) {
+            let excludes = excluder(top, std::slice::from_ref(pattern))?;
+            if excludes(&top.join(folder), true) && !patterns.contains(pattern) {
+                patterns.insert(0, pattern.clone());
+            }
+        }
+        patterns.extend([open, format!("{}/*", literal(folder))]);
     }
-    let goal = match lifted.len() {
-        0 => return "it matches a name that is not valid UTF-8: rename that entry".to_owned(),
-        1 => "To lift one entry".to_owned(),
-        many @ ..MAX_LIFTED => format!("To lift {many} entries"),
-        many => format!("To lift the first {many} entries"),
-    };
-    let why = match folders.is_empty() {
-        true => r#"it is repeated, comes too early, or begins with "./""#,
-        false => "an exception cannot apply inside an excluded folder",
-    };
-    // Each folder is closed after it is opened, so the end of the line alone discloses nothing.
-    let way = folders
-        .iter()
-        .flat_map(|it| [format!("!{it}/"), format!("{it}/*")]);
-    let added = Vec::from_iter(way.chain(lifted.iter().map(|it| format!("!{it}"))));
-    patterns.retain(|it| !added.contains(it));
-    patterns.extend(added);
-    let flags = String::from_iter(patterns.iter().map(|it| format!(" --exclude {}", word(it))));
-    format!("{why}. {goal}, repeat the command with its patterns changed to{flags}")
+    Ok(patterns)
 }
 
 /// Says that `pattern` matches nothing, in an error if it `is_refused`.
