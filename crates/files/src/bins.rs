@@ -170,7 +170,7 @@ pub(crate) fn empty(dir: &DataDir, copy: &Path) -> Result<Binned, Error> {
     let doing = || format!("empty the bin of {}", name(copy));
     if records.claim_bin(copy) {
         let why = "this copy has taken the place of another, so either bin may be meant: run \
-                   `peerglass clean`, which lists both, and choose one";
+                   `peerglass clean`, which lists the bins, and choose one";
         return Err(Error::new(Code::Failed, doing(), why));
     }
     let parts = records.below(&resolved(copy));

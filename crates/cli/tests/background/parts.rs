@@ -266,6 +266,43 @@ fn no_bin_is_emptied_at_a_path_whose_copy_has_just_been_replaced() {
 }
 
 #[test]
+fn a_part_is_updated_without_a_conflict_after_its_overwrite_was_undone() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    teacher.write("course/week/task", "the second task");
+    let shared = share(&teacher, &["course"]).fine().json();
+    let part = ["get", field(&shared, "ticket"), "week", "-ocourse/week"];
+    run(&pupil, &[&part[..], &["--overwrite"]].concat()).fine();
+    pupil.run(&["undo", "course"]).fine();
+    run(&pupil, &[&part[..], &["--update"]].concat()).fine();
+    assert!(tree(&pupil.path("course/week")) == tree(&teacher.path("course/week")));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_undo_passes_over_a_folder_that_has_become_another_disk() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    for file in ["course/sheet", "course/week/task"] {
+        teacher.write(file, "the second week");
+    }
+    update(&teacher, &pupil, "course");
+    let disk = pupil.path("course/week");
+    std::fs::remove_dir_all(&disk).unwrap();
+    let Some(_disk) = Small::mount(&disk, 256) else {
+        return test_support::skip(WHY);
+    };
+    let undone = pupil.run(&["undo", "course"]).fine();
+    assert!((undone.out + &undone.err).contains("old/week/task"));
+    assert_eq!(pupil.text("course/sheet"), "week 1");
+}
+
+#[test]
 fn emptying_the_bin_of_a_copy_names_the_bin_of_a_part_and_leaves_it() {
     let (teacher, pupil) = (Home::new(), Home::new());
     teacher.write("course/week/task", "task");
@@ -326,6 +363,9 @@ fn keeping_a_file_inside_its_kept_folder_gets_a_warning() {
     let part = ["teacher/course/sheet", "-o", "course/sheet", "--overwrite"];
     assert!(keep(&pupil, &part).fine().err.contains("is kept already"));
     pupil.run(&["unshare", "course/sheet"]).fine();
+    let misplaced = ["teacher/course/sheet", "-o", "course/slides", "--overwrite"];
+    assert!(keep(&pupil, &misplaced).fine().err.contains("has it at"));
+    pupil.run(&["unshare", "course/slides"]).fine();
     assert_eq!(kept(&pupil).len(), 1);
 }
 

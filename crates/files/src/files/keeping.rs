@@ -119,18 +119,25 @@ impl Files {
     fn part_warning(&self, earlier: &Contents) -> Option<String> {
         let mut all = Saved::new(self.dir.path()).read().ok()?.downloads;
         let (_, inner) = all.pop_last()?;
-        let outer = earlier.downloads.values().find(|it| {
-            inner.origin.starts_with(&format!("{}/", it.origin))
-                && inner.target().starts_with(it.target())
+        let part = inner.target();
+        let (outer, subpath) = earlier.downloads.values().find_map(|it| {
+            let subpath = inner.origin.strip_prefix(&format!("{}/", it.origin))?;
+            part.starts_with(it.target()).then_some((it, subpath))
         })?;
-        let (copy, part) = (outer.target(), inner.target());
-        if part != copy {
+        let (copy, unshare) = (outer.target(), Hint::new("unshare").arg(&part));
+        let place = copy.join(subpath);
+        if part == place {
             return Some(format!(
-                "{} is kept already, and now one of its parts is kept too, at {}: if you wanted \
-                 that only once, run `{}` when it has arrived",
-                name(&copy),
+                "{} is kept already, and now this part of it is kept too: if you wanted it only \
+                 once, run `{unshare}` when it has arrived",
+                name(&copy)
+            ));
+        } else if part != copy {
+            return Some(format!(
+                "this goes to {}, although the kept download has it at {}: to change that one, run \
+                 `{unshare}`, and give the second path to -o",
                 name(&part),
-                Hint::new("unshare").arg(&part)
+                name(&place)
             ));
         }
         let whole = outer.describe().name;

@@ -68,16 +68,18 @@ impl Update {
         is_complete: bool,
         check_cancelled: &mut dyn FnMut() -> ControlFlow<()>,
     ) -> Result<Outcome, UpdateError> {
+        let (out, identity) = (self.out.clone(), self.identity.clone());
+        // An editor may save a single file as a new one.
+        let is_folder = self.tree.entries[Path::new("")].is_directory();
         let proceed = &mut || {
-            check_cancelled()
-                .continue_value()
-                .ok_or(UpdateError::Cancelled)
+            if check_cancelled().is_break() {
+                return Err(UpdateError::Cancelled);
+            }
+            match !is_folder || is_directory(&out) && lasting_identity(&out) == identity {
+                true => Ok(()),
+                false => Err(UpdateError::Replaced),
+            }
         };
-        // The plan would not fit another directory. An editor may save a single file as a new one.
-        let is_same = is_directory(&self.out) && lasting_identity(&self.out) == self.identity;
-        if self.tree.entries[Path::new("")].is_directory() && !is_same {
-            return Err(UpdateError::Replaced);
-        }
         let unit = |path: &PathBuf| repository_of(path).unwrap_or(path).to_owned();
         let is_skipped = is_within(&Vec::from_iter(skipped.iter().map(unit)));
         let mut wanted = std::mem::take(&mut self.wanted);

@@ -79,6 +79,8 @@ pub struct Update {
     pub(super) out: PathBuf,
     /// The identity that `out` had when it was scanned.
     pub(super) identity: Option<Vec<u8>>,
+    /// Keeps that identity from changing: FAT numbers an entry anew once it has left the cache.
+    _pinned: Option<fs::File>,
     pub(super) tree: Tree,
     pub(super) record: Record,
     pub(super) staging: Staging,
@@ -124,6 +126,7 @@ impl Update {
             operation: Operation::new(Bin::of(&out)),
             origin,
             delivered_files: 0,
+            _pinned: found.is_dir().then(|| fs::File::open(&out).ok()).flatten(),
             identity: lasting_identity(&out),
             out,
             tree,

@@ -110,7 +110,7 @@ impl Record {
         tree: &Tree,
         translate: impl Fn(&Path) -> Option<PathBuf>,
     ) {
-        let is_later = other.saved_at() >= self.saved_at();
+        let is_later = self.root.is_none() || other.saved_at() >= self.saved_at();
         for (theirs, entry) in &other.entries {
             // A path that the new version lacks may be of another share, and must not be removed.
             let Some(path) = translate(theirs).filter(|it| tree.get(it).is_some()) else {

@@ -198,7 +198,13 @@ impl Undo<'_> {
                 }
                 // The step was never taken, or is already undone.
                 Some(None) => {}
-                old => self.restore(path, old.flatten(), *new)?,
+                old => match self.restore(path, old.clone().flatten(), *new) {
+                    // Its folder has become another disk, which must not block the other files.
+                    Err(error) if error.kind() == ErrorKind::CrossesDevices => {
+                        (self.changes).insert(path.clone(), Reverted::Kept(old.flatten()));
+                    }
+                    restored => restored?,
+                },
             },
             Step::Moved(from, to) => self.move_back(under(copy, to), to, from)?,
             Step::Renamed(path, name) => {

@@ -196,11 +196,12 @@ fn an_update_stops_if_its_copy_is_renamed_meanwhile_and_resumes_there() {
         let (mut update, _) = term.plan(root).unwrap();
         term.stage(&update);
         let renamed = term.out.with_file_name("renamed");
-        fs::rename(&term.out, &renamed).unwrap();
-        if is_replaced {
-            fs::create_dir(&term.out).unwrap();
-        }
-        let applied = update.apply(&[], true, &mut || ControlFlow::Continue(()));
+        let applied = update.apply(&[], true, &mut || {
+            if fs::rename(&term.out, &renamed).is_ok() && is_replaced {
+                fs::create_dir(&term.out).unwrap();
+            }
+            ControlFlow::Continue(())
+        });
         assert!(matches!(applied, Err(UpdateError::Replaced)));
         assert!(!term.out.join("task").exists());
         drop(update);
