@@ -118,19 +118,22 @@ impl Node {
     /// Signs and stores the record that names this node's current folder.
     async fn publish_folder(&self, folder: Cid) -> Result<(), PublishError> {
         let key = ipns::key(&self.id());
-        // The sequence number must grow even if the clock was set back.
         let before = none_if_unanswered(self.find_value(key.clone()).await)?;
         let before = before.and_then(|record| Record::read(&key, &record).ok());
-        let number = before.map_or(0, |record| record.sequence.saturating_add(1));
         // Another call may have published during that lookup. A higher number on the earlier folder
         // would roll the followers back.
         let published = self.store().published().map_err(disk::PublishError::from)?;
         let folder = published.map_or(folder, |it| it.folder);
         let now = Time::from_nanos(unix_time().as_nanos() as u64);
-        // After a restart, only the clock may tell the last number. It has to count faster than a
-        // user can publish, or followers would take the next record for an old one.
-        let number = number.max(now.as_nanos() / 1_000_000);
-        let record = Record::new(format!("{FOLDER}{folder}"), number, now, VALIDITY);
+        let mut record = Record::new(format!("{FOLDER}{folder}"), now.as_secs(), now, VALIDITY);
+        // After a restart, only the clock may tell the last number, so the numbers must not run
+        // ahead of it. The expiry orders the records of one second, unless the clock was set back.
+        if let Some(before) = before {
+            record.sequence = record.sequence.max(before.sequence);
+            if record.version() <= before.version() {
+                record.sequence = record.sequence.saturating_add(1);
+            }
+        }
         let record = record.sign(&self.inner.key)?;
         self.put_value(key, record).await?;
         Ok(())
