@@ -53,18 +53,19 @@ fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
         // The second time, the exceptions are saved already.
         for _ in 0..2 {
             share(&teacher, &["course", "--exclude", pattern]).fine();
-            assert_eq!(follow_advice(&teacher, &[], &["!/key/*/a"]), 1, "{pattern}");
+            assert_eq!(follow_advice(&teacher, &["!/key/*/a"]), 1, "{pattern}");
         }
     }
 }
 
 #[test]
-fn the_advice_for_exceptions_shares_what_only_their_folder_has_held_back() {
+fn the_advice_for_exceptions_shares_one_match_of_each() {
     for (patterns, bytes) in [
         (&["!/key/a1", "!/key/a2", "!/key/sub/a3"][..], 7),
-        (&["!a?"], 3),
-        (&["!a?", "*1"], 2),
+        (&["!a?"], 1),
         (&["!/key/sub", "!/key/a1"], 11),
+        // The first exception has an effect outside the folder.
+        (&["*2", "!?2", "!/key/a1"], 101),
     ] {
         let teacher = Home::new();
         let _daemon = node(&teacher, &[]);
@@ -77,25 +78,37 @@ fn the_advice_for_exceptions_shares_what_only_their_folder_has_held_back() {
             teacher.write(&format!("course/key/{file}"), text);
         }
         teacher.write("course/exam", "secret");
-        assert_eq!(follow_advice(&teacher, &["exam", "/key/"], patterns), bytes);
+        teacher.file("course/b2", 100);
+        let all = [&["exam", "/key/", "b2"], patterns].concat();
+        assert_eq!(follow_advice(&teacher, &all), bytes, "{all:?}");
     }
 }
 
-/// Shares `course` with both lists of patterns, and then with those of the only advice between
-/// them. Returns the size of that share.
-fn follow_advice(teacher: &Home, before: &[&str], after: &[&str]) -> u64 {
-    let flags = |all: &[&str]| String::from_iter(all.iter().map(|it| format!(" --exclude '{it}'")));
-    let share = |flags: String| {
-        let command = format!("peerglass share --json --network private course{flags}");
-        teacher.shell(&command).end().fine()
-    };
-    let said = share(flags(before) + &flags(after)).err;
-    assert_eq!(said.matches("the exceptions:").count(), 1, "{said}");
-    let (_, advice) = said.split_once("the exceptions:").unwrap();
-    let advised = flags(before) + advice.lines().next().unwrap();
-    let shared = share(advised + &flags(after));
+/// Shares `course` with `patterns`, and again as the only advice says. Returns the second size.
+fn follow_advice(teacher: &Home, patterns: &[&str]) -> u64 {
+    let flags = String::from_iter(patterns.iter().map(|it| format!(" --exclude '{it}'")));
+    let command = format!("peerglass share --json --network private course{flags}");
+    let said = teacher.shell(&command).end().fine().err;
+    assert_eq!(said.matches("at its end:").count(), 1, "{said}");
+    let (_, advice) = said.split_once("at its end:").unwrap();
+    let command = command + advice.lines().next().unwrap();
+    let shared = teacher.shell(&command).end().fine();
     assert!(!shared.err.contains("has no effect"), "{shared:?}");
     shared.json()["bytes"].as_u64().unwrap()
+}
+
+#[test]
+fn a_repeated_exception_that_yields_to_its_own_rule_gets_a_warning() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("course/key/a1", "1");
+    for pattern in ["/key/*", "!/key/a?", "/key/a?"] {
+        share(&teacher, &["course", "--exclude", pattern]).fine();
+    }
+    let shared = share(&teacher, &["course", "--exclude=!/key/a?"]).fine();
+    assert!(shared.err.contains("Give both"), "{shared:?}");
+    let both = ["course", "--exclude=/key/a?", "--exclude=!/key/a?"];
+    assert_eq!(share(&teacher, &both).fine().json()["bytes"], 1);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use super::excludes::{INCLUDE_ALL, NAMED, merge};
 use super::walk::find_entry;
 use crate::error::{Code, Error};
 use crate::options::share::ShareOptions;
-use crate::patterns::{check_excludes, excluder, is_anchored, is_negation, literal};
+use crate::patterns::{check_excludes, excluder, is_anchored, is_exact, is_negation, literal};
 use crate::report::Reporter;
 use crate::stores::resolved;
 use crate::text::name;
@@ -97,13 +97,15 @@ pub(super) fn warn_of_unused_exceptions(
 ) -> Result<(), Error> {
     let mut exclusions = [earlier, given].concat();
     exclusions.retain(|it| !is_negation(it));
-    let excludes = excluder(path, &merge(earlier, given))?;
-    let (mut blocked, mut folders) = (Vec::new(), BTreeSet::new());
+    let patterns = merge(earlier, given);
+    let excludes = excluder(path, &patterns)?;
+    let (mut blocked, mut entries, mut folders) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     for exception in given
         .iter()
         .filter(|it| is_negation(it) && *it != INCLUDE_ALL)
     {
-        if earlier.iter().any(|it| *it == exception[1..]) {
+        let has_its_rule = |all: &[String]| all.iter().any(|it| *it == exception[1..]);
+        if has_its_rule(earlier) && !has_its_rule(&patterns) {
             continue;
         }
         let without = excluder(path, &exclusions)?;
@@ -123,15 +125,16 @@ pub(super) fn warn_of_unused_exceptions(
                 && (excludes(entry, is_directory) || !way_to(entry, path, &excludes).is_empty())
         };
         let meant = find_entry(path, |_, _| false, is_left_out)?;
-        let why = match meant.map(|it| way_to(&it, path, &excludes)) {
+        let why = match meant.map(|it| (way_to(&it, path, &excludes), it)) {
             None => "it must match what one of this share's own patterns excludes",
             Some(_) if exception.starts_with("!./") => "write it without the dot",
-            Some(way) if way.is_empty() => {
+            Some((way, _)) if way.is_empty() => {
                 "a later pattern overrides it. Give both, with the exception last"
             }
-            Some(way) => {
+            Some((way, entry)) => {
                 blocked.push(format!("{exception:?}"));
                 folders.extend(way);
+                entries.extend(entry.strip_prefix(path).map(literal));
                 continue;
             }
         };
@@ -146,13 +149,17 @@ pub(super) fn warn_of_unused_exceptions(
         [one] => format!("the pattern {one}"),
         all => format!("each of the patterns {}", all.join(", ")),
     };
-    let added = opening(&folders, path, earlier)?;
+    // At the end of the command, no other exception reaches into the folders.
+    let lifts = entries
+        .iter()
+        .filter(|it| is_exact(it))
+        .map(|it| format!("!{it}"));
+    let added = opening(&folders, path, earlier)?.into_iter().chain(lifts);
     reporter.warn(format_args!(
-        "{subject} has no effect on {}, because it is for an excluded folder. To exclude that \
-         folder's entries instead, repeat the command, and put these after its pattern and before \
-         the exceptions:{}",
+        "{subject} has no effect on {}, because it is for an excluded folder. To share its first \
+         match and nothing else there, repeat the command with this at its end:{}",
         name(path),
-        String::from_iter(added.iter().map(|it| format!(" --exclude {}", word(it))))
+        String::from_iter(added.map(|it| format!(" --exclude {}", word(it))))
     ));
     Ok(())
 }
@@ -167,7 +174,6 @@ fn way_to(entry: &Path, top: &Path, excludes: impl Fn(&Path, bool) -> bool) -> V
 }
 
 /// Returns the patterns that exclude the entries of the `folders` of `top`, instead of the folders.
-/// They share no file by themselves, so no way of following the advice discloses one.
 fn opening(
     folders: &BTreeSet<PathBuf>,
     top: &Path,
