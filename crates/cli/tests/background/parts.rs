@@ -282,7 +282,7 @@ fn a_part_is_updated_without_a_conflict_after_its_overwrite_was_undone() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn an_undo_passes_over_a_folder_that_has_become_another_disk() {
+fn an_undo_waits_until_a_disk_in_its_copy_is_unmounted() {
     use crate::full_disk::{Small, WHY};
     let (teacher, pupil) = (Home::new(), Home::new());
     teacher.write("course/week/task", "task");
@@ -294,11 +294,13 @@ fn an_undo_passes_over_a_folder_that_has_become_another_disk() {
     update(&teacher, &pupil, "course");
     let disk = pupil.path("course/week");
     std::fs::remove_dir_all(&disk).unwrap();
-    let Some(_disk) = Small::mount(&disk, 256) else {
+    let Some(mounted) = Small::mount(&disk, 256) else {
         return test_support::skip(WHY);
     };
-    let undone = pupil.run(&["undo", "course"]).fine();
-    assert!((undone.out + &undone.err).contains("old/week/task"));
+    pupil.run(&["undo", "course"]).fails(1, &["unmount it"]);
+    drop(mounted);
+    pupil.run(&["undo", "course"]).fine();
+    assert_eq!(pupil.text("course/week/task"), "task");
     assert_eq!(pupil.text("course/sheet"), "week 1");
 }
 

@@ -65,17 +65,17 @@ pub(super) fn report_unrecorded(
     records: &Records,
     reporter: &Reporter,
 ) {
-    let rest = match is_related.then(|| records.above(out).next()) {
-        None => ", and each file that differs is kept beside the new one".to_owned(),
-        Some(None) => String::new(),
-        Some(Some(outer)) => format!(
-            ". To update it fully, give the download around it to -o: {}",
+    let path = name(out);
+    if is_related && let Some(outer) = records.above(out).next() {
+        return reporter.info(format_args!(
+            "{path} is updated by itself for the first time, so nothing in it is removed. To \
+             update it fully, give the download around it to -o: {}",
             word(outer.destination())
-        ),
-    };
+        ));
+    }
     reporter.info(format_args!(
-        "there is no record of an earlier download to {}: nothing in it is removed{rest}",
-        name(out)
+        "there is no record of an earlier download to {path}: nothing in it is removed, and each \
+         file that differs is kept beside the new one"
     ));
 }
 

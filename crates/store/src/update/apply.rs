@@ -3,7 +3,7 @@
 //! The plan lists the entries to put in place (`wanted`) and those to remove (`gone`).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,7 @@ use super::scan::{KnownContent, matches_entry};
 use crate::download::{LeftOut, Reason, keep_restrictions, merge_mode, part_path};
 use crate::error::IoContext;
 use crate::paths::{disk_of, exists, is_directory, is_reachable, under, with_suffix};
-use crate::platform::{lasting_identity, sync_directory, sync_disk};
+use crate::platform::{identity, sync_directory, sync_disk};
 use crate::tree::{Entry, Kind, Nodes};
 use crate::{Download, Metadata, StorageError, private};
 
@@ -68,14 +68,14 @@ impl Update {
         is_complete: bool,
         check_cancelled: &mut dyn FnMut() -> ControlFlow<()>,
     ) -> Result<Outcome, UpdateError> {
-        let (out, identity) = (self.out.clone(), self.identity.clone());
+        let (out, scanned) = (self.out.clone(), self.directory.take());
         // An editor may save a single file as a new one.
         let is_folder = self.tree.entries[Path::new("")].is_directory();
         let proceed = &mut || {
             if check_cancelled().is_break() {
                 return Err(UpdateError::Cancelled);
             }
-            match !is_folder || is_directory(&out) && lasting_identity(&out) == identity {
+            match !is_folder || is_still_at(scanned.as_ref(), &out) {
                 true => Ok(()),
                 false => Err(UpdateError::Replaced),
             }
@@ -384,6 +384,12 @@ impl Update {
         self.left_out.insert(subpath.to_owned(), why);
         Ok(())
     }
+}
+
+/// Returns whether a directory is at `path`, and is the open one, if there is that.
+fn is_still_at(directory: Option<&File>, path: &Path) -> bool {
+    let id = |found: io::Result<fs::Metadata>| identity(path, &found.ok()?);
+    is_directory(path) && directory.is_none_or(|it| id(it.metadata()) == id(path.metadata()))
 }
 
 /// Gives other users no more access to `new` than to the file that a conflict has taken from `path`.

@@ -22,7 +22,6 @@ use crate::download::{ListingCache, Reason, canonical, is_same_entry, part_path}
 use crate::error::IoContext;
 use crate::own::is_reserved;
 use crate::paths::{is_reachable, joined, under};
-use crate::platform::lasting_identity;
 use crate::platform::names::is_storable;
 use crate::tree::Tree;
 use crate::{Cid, DiskStore, DownloadError, StorageError};
@@ -48,6 +47,14 @@ pub enum UpdateError {
     /// The destination of an undo does not exist.
     #[error("it was moved or deleted: move it back, or take single files from {}", .0.display())]
     Missing(PathBuf),
+    /// An entry of an undo is on another disk than the bin.
+    #[error(
+        "{} cannot be put back, because a disk is now mounted in the copy: unmount it and repeat \
+         the command, or take single files from {}",
+        .0.display(),
+        .1.display()
+    )]
+    OtherDisk(PathBuf, PathBuf),
     /// The data directory has no record of the download that is to be undone.
     #[error(
         "this data directory has no record of its last change: give the one that made that \
@@ -77,10 +84,9 @@ impl From<DownloadError> for UpdateError {
 pub struct Update {
     pub(super) store: DiskStore,
     pub(super) out: PathBuf,
-    /// The identity that `out` had when it was scanned.
-    pub(super) identity: Option<Vec<u8>>,
-    /// Keeps that identity from changing: FAT numbers an entry anew once it has left the cache.
-    _pinned: Option<fs::File>,
+    /// The directory that was scanned, where it can be opened. A saved identity would not do: FAT
+    /// and overlayfs change it.
+    pub(super) directory: Option<fs::File>,
     pub(super) tree: Tree,
     pub(super) record: Record,
     pub(super) staging: Staging,
@@ -126,8 +132,7 @@ impl Update {
             operation: Operation::new(Bin::of(&out)),
             origin,
             delivered_files: 0,
-            _pinned: found.is_dir().then(|| fs::File::open(&out).ok()).flatten(),
-            identity: lasting_identity(&out),
+            directory: found.is_dir().then(|| fs::File::open(&out).ok()).flatten(),
             out,
             tree,
             record,

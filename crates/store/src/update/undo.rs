@@ -91,8 +91,13 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
         .filter(|it| !paths_of(it).any(stays))
     {
         if let Some(subpath) = paths_of(step).next() {
-            undo.take_back(step)
-                .doing("restore", &under(copy, subpath))?;
+            let path = under(copy, subpath);
+            match undo.take_back(step) {
+                Err(error) if error.kind() == ErrorKind::CrossesDevices => {
+                    return Err(UpdateError::OtherDisk(path, journal.directory.clone()));
+                }
+                result => result.doing("restore", &path)?,
+            }
         }
     }
     undo.operation.finish()?;
@@ -198,13 +203,7 @@ impl Undo<'_> {
                 }
                 // The step was never taken, or is already undone.
                 Some(None) => {}
-                old => match self.restore(path, old.clone().flatten(), *new) {
-                    // Its folder has become another disk, which must not block the other files.
-                    Err(error) if error.kind() == ErrorKind::CrossesDevices => {
-                        (self.changes).insert(path.clone(), Reverted::Kept(old.flatten()));
-                    }
-                    restored => restored?,
-                },
+                old => self.restore(path, old.flatten(), *new)?,
             },
             Step::Moved(from, to) => self.move_back(under(copy, to), to, from)?,
             Step::Renamed(path, name) => {
