@@ -53,16 +53,20 @@ fn the_advice_for_an_exception_in_an_excluded_folder_shares_only_that_entry() {
         // The second time, the exceptions are saved already.
         for _ in 0..2 {
             share(&teacher, &["course", "--exclude", pattern]).fine();
-            assert_eq!(follow_advice(&teacher, &["!/key/*/a"]), 1, "{pattern}");
+            assert_eq!(
+                follow_advice(&teacher, &["!/key/first week/a"]),
+                1,
+                "{pattern}"
+            );
         }
     }
 }
 
 #[test]
-fn the_advice_for_exceptions_shares_one_match_of_each() {
+fn the_advice_for_exceptions_shares_only_what_they_name_exactly() {
     for (patterns, bytes) in [
         (&["!/key/a1", "!/key/a2", "!/key/sub/a3"][..], 7),
-        (&["!a?"], 1),
+        (&["!a?", "*1"], 0),
         (&["!/key/sub", "!/key/a1"], 11),
         // The first exception has an effect outside the folder.
         (&["*2", "!?2", "!/key/a1"], 101),
@@ -93,8 +97,13 @@ fn follow_advice(teacher: &Home, patterns: &[&str]) -> u64 {
     let (_, advice) = said.split_once("at its end:").unwrap();
     let command = command + advice.lines().next().unwrap();
     let shared = teacher.shell(&command).end().fine();
-    assert!(!shared.err.contains("has no effect"), "{shared:?}");
-    shared.json()["bytes"].as_u64().unwrap()
+    let bytes = shared.json()["bytes"].as_u64().unwrap();
+    assert_eq!(
+        shared.err.contains("has no effect"),
+        bytes == 0,
+        "{shared:?}"
+    );
+    bytes
 }
 
 #[test]

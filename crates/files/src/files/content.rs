@@ -119,7 +119,8 @@ impl Files {
     ///
     /// # Errors
     ///
-    /// Fails with [`NotFound`](crate::ErrorKind::NotFound) if `copy` has no bin.
+    /// Fails with [`NotFound`](crate::ErrorKind::NotFound) if `copy` has no bin. Also fails, and
+    /// deletes nothing, if `copy` was just moved to the path of another copy that has a bin.
     pub async fn empty_bin(&self, copy: impl AsRef<Path>) -> Result<Binned, Error> {
         let copy = copy.as_ref().to_owned();
         self.blocking(move |files| bins::empty(&files.dir, &copy))

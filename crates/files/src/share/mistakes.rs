@@ -99,7 +99,7 @@ pub(super) fn warn_of_unused_exceptions(
     exclusions.retain(|it| !is_negation(it));
     let patterns = merge(earlier, given);
     let excludes = excluder(path, &patterns)?;
-    let (mut blocked, mut entries, mut folders) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    let (mut blocked, mut lifts, mut folders) = (Vec::new(), Vec::new(), BTreeSet::new());
     for exception in given
         .iter()
         .filter(|it| is_negation(it) && *it != INCLUDE_ALL)
@@ -134,7 +134,11 @@ pub(super) fn warn_of_unused_exceptions(
             Some((way, entry)) => {
                 blocked.push(format!("{exception:?}"));
                 folders.extend(way);
-                entries.extend(entry.strip_prefix(path).map(literal));
+                // A wildcard may also match what the user has excluded on purpose.
+                let lift = entry
+                    .strip_prefix(path)
+                    .map(|it| format!("!{}", literal(it)));
+                lifts.extend(lift.ok().filter(|it| is_exact(exception) && is_exact(it)));
                 continue;
             }
         };
@@ -149,15 +153,15 @@ pub(super) fn warn_of_unused_exceptions(
         [one] => format!("the pattern {one}"),
         all => format!("each of the patterns {}", all.join(", ")),
     };
+    let how = match lifts.len() == blocked.len() {
+        true => "To share only what it names there",
+        false => "To share single files there, each by a further exception with its path",
+    };
     // At the end of the command, no other exception reaches into the folders.
-    let lifts = entries
-        .iter()
-        .filter(|it| is_exact(it))
-        .map(|it| format!("!{it}"));
     let added = opening(&folders, path, earlier)?.into_iter().chain(lifts);
     reporter.warn(format_args!(
-        "{subject} has no effect on {}, because it is for an excluded folder. To share its first \
-         match and nothing else there, repeat the command with this at its end:{}",
+        "{subject} has no effect on {}, because it is for an excluded folder. {how}, repeat the \
+         command with this at its end:{}",
         name(path),
         String::from_iter(added.map(|it| format!(" --exclude {}", word(it))))
     ));

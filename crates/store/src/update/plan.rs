@@ -84,8 +84,8 @@ impl From<DownloadError> for UpdateError {
 pub struct Update {
     pub(super) store: DiskStore,
     pub(super) out: PathBuf,
-    /// The directory that was scanned, where it can be opened. A saved identity would not do: FAT
-    /// and overlayfs change it.
+    /// The directory that was scanned, except on Windows. A saved identity would not do, because
+    /// FAT and overlayfs change it.
     pub(super) directory: Option<fs::File>,
     pub(super) tree: Tree,
     pub(super) record: Record,

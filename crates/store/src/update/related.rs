@@ -77,10 +77,8 @@ impl Records {
         let here = resolved(copy);
         self.follow(&here);
         let below = self.below(&here).into_iter();
-        let (outer, since) = (
-            LazyCell::new(|| self.load(copy)),
-            Bin::of(copy).last_change(),
-        );
+        let outer = LazyCell::new(|| self.load(copy));
+        let since = Bin::of(copy).last_change();
         let changed = below.map(|it| (Bin::of(&it).last_change(), it));
         let is_its_part = |path: &Path| {
             let subpath = path.strip_prefix(&here).unwrap_or(path);
