@@ -115,7 +115,7 @@ fn a_repeated_exception_that_yields_to_its_own_rule_gets_a_warning() {
         share(&teacher, &["course", "--exclude", pattern]).fine();
     }
     let shared = share(&teacher, &["course", "--exclude=!/key/a?"]).fine();
-    assert!(shared.err.contains("Give both"), "{shared:?}");
+    assert!(shared.err.contains("give both"), "{shared:?}");
     let both = ["course", "--exclude=/key/a?", "--exclude=!/key/a?"];
     assert_eq!(share(&teacher, &both).fine().json()["bytes"], 1);
 }

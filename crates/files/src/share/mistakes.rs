@@ -129,7 +129,8 @@ pub(super) fn warn_of_unused_exceptions(
             None => "it must match what one of this share's own patterns excludes",
             Some(_) if exception.starts_with("!./") => "write it without the dot",
             Some((way, _)) if way.is_empty() => {
-                "a later pattern overrides it. Give both, with the exception last"
+                "a later pattern overrides it. To share all that it matches, give both, with the \
+                 exception last"
             }
             Some((way, entry)) => {
                 blocked.push(format!("{exception:?}"));
