@@ -86,7 +86,7 @@ class Search:
     _controls: set[int] = field(default_factory=set)
     """The seeds of those runs."""
     _gaps: set[str] = field(default_factory=set)
-    """Those of the runs that have passed."""
+    """Those of the runs that have passed, and what no run has achieved so far."""
 
     def __post_init__(self) -> None:
         try:
@@ -99,29 +99,14 @@ class Search:
 
     def hunt(self, transports: Mapping[str, float], choices: Choices) -> Result:
         self._injected.update(dict.fromkeys(choices.kinds, 0))
-        result = self._search(self._chains(transports, choices))
-        has_choice = choices.kinds and choices.max_faults
-        if not result.finding and has_choice and not self._injected.total():
-            result.gaps = [_NO_FAULT, *result.gaps]
-        return result
+        if choices.kinds and choices.max_faults:
+            self._gaps.add(_NO_FAULT)
+        return self._search(self._chains(transports, choices))
 
     def recheck(self, plan: Plan) -> Result:
         self._injected.update({fault.kind: 0 for fault in plan.faults})
-        has_fitted = False
-
-        def runs() -> Iterator[Outcome]:
-            nonlocal has_fitted
-            last, tries = self._run(plan), Counter[Line]()
-            while True:
-                if last.injector.points and len(last.plan.faults) == len(plan.faults):
-                    has_fitted = True
-                yield last
-                last = self._run(self._moved(plan, last, tries))
-
-        result = self._search(runs())
-        if not result.finding and not has_fitted:
-            result.gaps = [_MISFIT, *result.gaps]
-        return result
+        self._gaps.add(_MISFIT)
+        return self._search(self._variations(plan))
 
     def _search(self, runs: Iterator[Outcome]) -> Result:
         start, sample, passed = monotonic(), list[Outcome](), Counter[bool]()
@@ -130,6 +115,8 @@ class Search:
             for outcome in runs:
                 result.runs += 1
                 self._injected.update(fault.kind for fault in outcome.plan.faults)
+                if outcome.plan.faults:
+                    self._gaps.discard(_NO_FAULT)
                 if outcome.failure:
                     shrunk = self._shrink(outcome)
                     result.finding, sample = shrunk.finding(), [*sample[:1], shrunk]
@@ -160,6 +147,14 @@ class Search:
             if fault := choices.idle_crash(Random(seed), first):
                 yield self._run(Plan(seed, transports, [fault]))
             seed = self.rng.randrange(1, 2**32)
+
+    def _variations(self, plan: Plan) -> Iterator[Outcome]:
+        last, tries = self._run(plan), Counter[Line]()
+        while True:
+            if last.injector.points and len(last.plan.faults) == len(plan.faults):
+                self._gaps.discard(_MISFIT)
+            yield last
+            last = self._run(self._moved(plan, last, tries))
 
     def _moved(self, plan: Plan, last: Outcome, tries: Counter[Line]) -> Plan:
         """Varies a counterexample, because any change of the code shifts its steps and races."""
