@@ -69,16 +69,17 @@ impl Update {
         check_cancelled: &mut dyn FnMut() -> ControlFlow<()>,
     ) -> Result<Outcome, UpdateError> {
         let (out, scanned) = (self.out.clone(), self.directory.take());
-        // An editor may save a single file as a new one.
         let is_folder = self.tree.entries[Path::new("")].is_directory();
         let proceed = &mut || {
             if check_cancelled().is_break() {
                 return Err(UpdateError::Cancelled);
             }
-            match !is_folder || is_still_at(scanned.as_ref(), &out) {
-                true => Ok(()),
-                false => Err(UpdateError::Replaced),
-            }
+            let is_there = match is_folder {
+                true => is_still_at(scanned.as_ref(), &out),
+                // An editor may save a single file as a new one.
+                false => out.symlink_metadata().is_ok(),
+            };
+            is_there.then_some(()).ok_or(UpdateError::Replaced)
         };
         let unit = |path: &PathBuf| repository_of(path).unwrap_or(path).to_owned();
         let is_skipped = is_within(&Vec::from_iter(skipped.iter().map(unit)));

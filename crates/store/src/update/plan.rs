@@ -39,7 +39,7 @@ pub enum UpdateError {
         path = .0.display()
     )]
     OtherKind(PathBuf),
-    /// The destination is no longer the directory that the update was planned for.
+    /// The destination is no longer the entry that the update was planned for.
     #[error(
         "it was moved or deleted during the update: run the command again, with its present path"
     )]

@@ -1,4 +1,4 @@
-//! The file of a [`Record`]: [`HEADER`], a protobuf message, and the BLAKE3 hash of both.
+//! The file of a [`Record`]: [`MAGIC`], a protobuf message, and the BLAKE3 hash of both.
 //!
 //! ```text
 //!   1  destination      3  entry     1: path; 2: CID; then 3: is private, 4: link target,
@@ -30,7 +30,7 @@ use crate::tree::{Entry, Kind, Nodes, Piece};
 use crate::{Cid, HashKind, cid_from_bytes};
 
 /// The format and its version.
-const HEADER: &[u8] = b"peerglass-download-record 1\n";
+const MAGIC: &[u8] = b"peerglass-download-record 1\n";
 const CHECKSUM_BYTES: usize = 32;
 /// The bytes that are encoded before they are written.
 const BUFFER_BYTES: usize = 64 << 10;
@@ -52,7 +52,7 @@ impl Record {
     }
 
     pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
-        let (mut buffer, mut checksum) = (HEADER.to_vec(), blake3::Hasher::new());
+        let (mut buffer, mut checksum) = (MAGIC.to_vec(), blake3::Hasher::new());
         self.for_each_field(|number, bytes| {
             put_bytes_field(&mut buffer, number, bytes);
             if buffer.len() >= BUFFER_BYTES {
@@ -72,7 +72,7 @@ impl Record {
         if let Some(root) = self.root {
             put(2, &root.to_bytes())?;
         }
-        // Before the long fields, for `early_field`.
+        // Before the long fields, for `Header::read`.
         put(8, &self.encode_history())?;
         for (path, entry) in &self.entries {
             put(3, &encode_entry(path, Some(entry)))?;
@@ -137,7 +137,7 @@ impl Record {
         let mut record = Self::default();
         let mut lists = Lists::default();
         let mut has_history = false;
-        let mut fields = FieldReader::new(bytes.strip_prefix(HEADER)?);
+        let mut fields = FieldReader::new(bytes.strip_prefix(MAGIC)?);
         while let Some((number, value)) = fields.next().ok()? {
             let bytes = value.bytes().ok()?;
             has_history |= number == 8;
@@ -208,30 +208,36 @@ impl Record {
     }
 }
 
-/// Returns the destination of the record in `file`, without reading all of it.
-pub(super) fn read_destination(file: &Path) -> Option<PathBuf> {
-    Some(path_from(&early_field(file, 1)?))
+/// The start of a record, which tells its copy. The checksum is not verified.
+pub(super) struct Header {
+    pub(super) file: PathBuf,
+    pub(super) destination: PathBuf,
+    pub(super) root: Option<Cid>,
+    pub(super) identity: Option<Vec<u8>>,
 }
 
-/// Returns the root of the record in `file`, without reading all of it.
-pub(super) fn read_root(file: &Path) -> Option<Cid> {
-    cid_from_bytes(&early_field(file, 2)?).ok()
-}
+impl Header {
+    pub(super) fn read(file: PathBuf) -> Option<Self> {
+        let mut start = Vec::new();
+        let mut reader = fs::File::open(&file).ok()?.take(BUFFER_BYTES as u64);
+        reader.read_to_end(&mut start).ok()?;
+        let field = |number| {
+            let mut fields = FieldReader::new(start.strip_prefix(MAGIC)?);
+            let mut first = std::iter::from_fn(|| fields.next().ok()?).take(3);
+            first.find(|it| it.0 == number)?.1.bytes().ok()
+        };
+        Some(Self {
+            destination: path_from(field(1)?),
+            root: field(2).and_then(|it| cid_from_bytes(it).ok()),
+            identity: field(8).and_then(|it| Some(Fields::of(it)?.bytes(5)?.to_vec())),
+            file,
+        })
+    }
 
-/// Returns the identity of the destination of the record in `file`, without reading all of it.
-pub(super) fn read_identity(file: &Path) -> Option<Vec<u8>> {
-    Some(Fields::of(&early_field(file, 8)?)?.bytes(5)?.to_vec())
-}
-
-/// Returns a field from the start of the record in `file`, whose checksum is not verified.
-fn early_field(file: &Path, number: u32) -> Option<Vec<u8>> {
-    let (file, mut start) = (fs::File::open(file).ok()?, Vec::new());
-    file.take(BUFFER_BYTES as u64)
-        .read_to_end(&mut start)
-        .ok()?;
-    let mut fields = FieldReader::new(start.strip_prefix(HEADER)?);
-    let (_, value) = std::iter::from_fn(|| fields.next().ok()?).find(|it| it.0 == number)?;
-    Some(value.bytes().ok()?.to_vec())
+    /// Reads the whole record.
+    pub(super) fn load(&self) -> Option<Record> {
+        Record::read(self.file.clone())
+    }
 }
 
 fn encode_entry(path: &Path, entry: Option<&Entry>) -> Vec<u8> {

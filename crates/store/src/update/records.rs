@@ -3,7 +3,7 @@
 //! Each is a file named by the hash of its destination's path, so a download contains nothing but
 //! the content.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use data_encoding::HEXLOWER;
 
 use super::expiry::expire;
 use super::record::Record;
-use super::record_format::{read_destination, read_identity, read_root};
+use super::record_format::Header;
 use crate::displace::Bin;
 use crate::fields::path_bytes;
 use crate::own::{RECORDS, STAGING};
@@ -40,7 +40,7 @@ impl Records {
     /// Returns whether something was downloaded to `out`, or was moved there on its disk.
     #[must_use]
     pub fn has(&self, out: &Path) -> bool {
-        self.empty(out).file.exists() || self.moved_to(out).is_some()
+        self.empty(out).file.exists() || self.moved_to(out, &self.headers()).is_some()
     }
 
     /// Returns the record of `out`. One that is missing, damaged or of a later version is empty,
@@ -55,7 +55,7 @@ impl Records {
     #[must_use]
     pub fn claim(&self, out: &Path) -> Record {
         self.follow(out);
-        self.follow_renames([out.to_owned()]);
+        self.follow_renames(Header::read(self.empty(out).file));
         self.load(out)
     }
 
@@ -71,47 +71,53 @@ impl Records {
 
     /// If a copy was moved to `out` or to a folder above it, moves its record and bin there too.
     pub(super) fn follow(&self, out: &Path) {
-        let known = BTreeSet::from_iter(self.files().filter_map(|it| read_identity(&it)));
+        let mut headers = self.headers();
         let out = self.empty(out).destination;
         let mut copies = folders_above(&out);
-        copies.retain(|it| lasting_identity(it).is_some_and(|it| known.contains(&it)));
+        copies.retain(|folder| {
+            let identity = lasting_identity(folder);
+            identity.is_some() && headers.iter().any(|it| it.identity == identity)
+        });
         // The outer copy comes first, because the bin of an inner one has moved with it.
         for out in copies.iter().rev().chain([&out]) {
-            if self.moved_to(out).is_none() {
-                continue;
-            }
-            let earlier = self.load(out);
-            if !earlier.is_empty() {
+            let mut moved = self.moved_to(out, &headers);
+            if moved.is_some()
+                && let earlier = self.load(out)
+                && !earlier.is_empty()
+            {
                 // Another copy was here, and will take its record and bin to wherever it is now.
                 let unused = self.unused_beside(&earlier.destination);
-                self.relocate(earlier, &unused);
+                self.relocate(earlier, &unused, &mut headers);
+                // The record may be of a part of that copy, and so has just moved.
+                moved = self.moved_to(out, &headers);
             }
-            // The record may be of a part of that copy, and so has just moved.
-            if let Some(moved) = self.moved_to(out) {
-                self.relocate(moved, out);
+            if let Some(moved) = moved {
+                self.relocate(moved, out, &mut headers);
             }
         }
     }
 
-    /// Follows those of the `copies` that are gone, and have another name in their directory. Their
-    /// records would otherwise be lost before the next command for them.
-    fn follow_renames(&self, copies: impl IntoIterator<Item = PathBuf>) {
-        let mut gone = BTreeMap::<PathBuf, Vec<_>>::new();
-        for copy in copies
-            .into_iter()
-            .filter(|it| it.symlink_metadata().is_err())
-        {
-            let record = self.empty(&copy);
-            if let Some(identity) = read_identity(&record.file) {
-                let directory = private::parent(&record.destination).to_owned();
-                gone.entry(directory).or_default().push(identity);
+    /// Follows those of the `copies` that are gone because they, or a folder above them, have
+    /// another name. Their records would otherwise be lost before the next command for them.
+    fn follow_renames(&self, copies: impl IntoIterator<Item = Header>) {
+        // The identities, by the directory with the renamed entry and the subpath in that entry.
+        let mut gone = BTreeMap::<_, Vec<_>>::new();
+        for copy in copies {
+            let is_missing = |it: &&Path| it.symlink_metadata().is_err();
+            if let Some(renamed) = copy.destination.ancestors().take_while(is_missing).last()
+                && let Ok(subpath) = copy.destination.strip_prefix(renamed)
+                && let Some(identity) = copy.identity
+            {
+                let place = [private::parent(renamed), subpath].map(Path::to_owned);
+                gone.entry(place).or_default().push(identity);
             }
         }
-        for (directory, identities) in gone {
+        for ([directory, subpath], identities) in gone {
             let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+            let paths = entries.map(|it| under(&it.path(), &subpath));
             let is_copy =
                 |path: &PathBuf| lasting_identity(path).is_some_and(|it| identities.contains(&it));
-            for path in Vec::from_iter(entries.map(|it| it.path()).filter(is_copy)) {
+            for path in Vec::from_iter(paths.filter(is_copy)) {
                 self.follow(&path);
             }
         }
@@ -120,7 +126,7 @@ impl Records {
     /// Returns the version that was last delivered to `out`, without reading the whole record.
     #[must_use]
     pub fn version(&self, out: &Path) -> Option<Cid> {
-        read_root(&self.empty(out).file)
+        Header::read(self.empty(out).file)?.root
     }
 
     /// Makes `bin` known to [`Records::prune`], although its copy may be no download.
@@ -131,17 +137,17 @@ impl Records {
     }
 
     /// Expires the bins of all destinations at the time `now`, and returns those that still hold
-    /// files. Removes the other records of destinations that were deleted. A destination whose parent
-    /// is missing or empty may be on an unmounted disk, and keeps its record.
+    /// files. Removes the other records of destinations that were deleted. A destination whose
+    /// parent is missing or empty may be on an unmounted disk, and keeps its record.
     pub fn prune(&self, now: SystemTime) -> Vec<Bin> {
         let is_gone = |path: &Path| {
             let error = path.symlink_metadata().err();
             error.is_some_and(|it| it.kind() == ErrorKind::NotFound)
                 && fs::read_dir(private::parent(path)).is_ok_and(|mut all| all.next().is_some())
         };
-        self.follow_renames(self.destinations());
+        self.follow_renames(self.headers());
         let mut bins = BTreeMap::new();
-        for record in self.files().filter_map(Record::read) {
+        for record in self.headers().iter().filter_map(Header::load) {
             let bin = Bin::of(&record.destination);
             expire(&bin, now);
             if bin.size().0 > 0 {
@@ -155,34 +161,20 @@ impl Records {
     }
 
     /// Returns the record of the copy that has left its path, and is now at `out`.
-    fn moved_to(&self, out: &Path) -> Option<Record> {
+    fn moved_to(&self, out: &Path, headers: &[Header]) -> Option<Record> {
         let here = self.empty(out);
         let identity = Some(lasting_identity(&here.destination)?);
-        let is_same = |file: &PathBuf| read_identity(file) == identity;
-        if is_same(&here.file) {
+        let same = headers.iter().filter(|it| it.identity == identity);
+        if same.clone().any(|it| it.file == here.file) {
             return None;
         }
-        let mut same = self.files().filter(is_same).filter_map(Record::read);
-        let moved = same.find(|it| lasting_identity(&it.destination) != identity);
-        match moved.is_some() || here.file.exists() {
-            true => moved,
-            false => self
-                .misfiled(&here.destination)
-                .max_by_key(Record::saved_at),
+        let gone = same.filter(|it| lasting_identity(&it.destination) != identity);
+        match gone.filter_map(Header::load).next() {
+            None if !here.file.exists() => {
+                misfiled(&here.destination, headers).max_by_key(Record::saved_at)
+            }
+            moved => moved,
         }
-    }
-
-    /// Returns the records that version 0.1.4 has filed under another path to `copy`, such as
-    /// `copy/week/..` or `link/`. They have no identity.
-    pub(super) fn misfiled(&self, copy: &Path) -> impl Iterator<Item = Record> {
-        let leads_here = move |it: PathBuf| it != copy && resolved(&it) == copy;
-        let files = self.files().filter(|it| read_identity(it).is_none());
-        let files = files.filter(move |it| read_destination(it).is_some_and(leads_here));
-        // The path may have been another copy before it became a link.
-        files.filter_map(Record::read).filter(|record| {
-            let mut files = record.cached.iter();
-            files.any(|(path, it)| it.is_current(&under(copy, path)))
-        })
     }
 
     fn unused_beside(&self, path: &Path) -> PathBuf {
@@ -193,16 +185,16 @@ impl Records {
         unused
     }
 
-    /// Moves the record `old` to `out`, with its bin and the records of the copies inside it.
-    fn relocate(&self, old: Record, out: &Path) {
+    /// Moves the record `old` to `out`, with its bin and the records of the copies inside it, and
+    /// reads the `headers` again.
+    fn relocate(&self, old: Record, out: &Path, headers: &mut Vec<Header>) {
         let old_bin = Bin::of(&old.destination);
-        for file in Vec::from_iter(self.files()) {
-            if let Some(part) = read_destination(&file)
-                && let Ok(subpath) = part.strip_prefix(&old.destination)
+        for part in &*headers {
+            if let Ok(subpath) = part.destination.strip_prefix(&old.destination)
                 && subpath.parent().is_some()
                 // A new download may have taken its place.
-                && read_identity(&file).is_none_or(|it| Some(it) != lasting_identity(&part))
-                && let Some(record) = Record::read(file)
+                && (part.identity.is_none() || part.identity != lasting_identity(&part.destination))
+                && let Some(record) = part.load()
             {
                 self.refile(record, &out.join(subpath));
             }
@@ -214,6 +206,7 @@ impl Records {
         if !old_bin.move_to(&Bin::of(out)) {
             let _ = self.add_bin(&old_bin);
         }
+        *headers = self.headers();
     }
 
     fn refile(&self, old: Record, out: &Path) {
@@ -232,13 +225,9 @@ impl Records {
         }
     }
 
-    pub(super) fn destinations(&self) -> impl Iterator<Item = PathBuf> {
-        self.files().filter_map(|file| read_destination(&file))
-    }
-
-    fn files(&self) -> impl Iterator<Item = PathBuf> {
+    pub(super) fn headers(&self) -> Vec<Header> {
         let files = fs::read_dir(&self.0).into_iter().flatten().flatten();
-        files.map(|it| it.path())
+        files.filter_map(|it| Header::read(it.path())).collect()
     }
 
     fn empty(&self, out: &Path) -> Record {
@@ -251,4 +240,18 @@ impl Records {
             ..Record::default()
         }
     }
+}
+
+/// Returns the records that version 0.1.4 has filed under another path to `copy`, such as
+/// `copy/week/..` or `link/`. They have no identity.
+pub(super) fn misfiled(copy: &Path, headers: &[Header]) -> impl Iterator<Item = Record> {
+    let is_misfiled = move |it: &&Header| {
+        it.identity.is_none() && it.destination != copy && resolved(&it.destination) == copy
+    };
+    let records = headers.iter().filter(is_misfiled).filter_map(Header::load);
+    // The path may have been another copy before it became a link.
+    records.filter(|record| {
+        let mut files = record.cached.iter();
+        files.any(|(path, it)| it.is_current(&under(copy, path)))
+    })
 }

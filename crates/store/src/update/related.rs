@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::origin::Origin;
 use super::record::Record;
-use super::records::Records;
+use super::records::{Records, misfiled};
 use crate::displace::Bin;
 use crate::paths::{exists, folders_above, resolved, under, with_resolved_parent};
 use crate::tree::Tree;
@@ -26,7 +26,8 @@ impl Records {
     pub fn below(&self, copy: &Path) -> BTreeSet<PathBuf> {
         // `copy/week/..` is a misfiled record of the copy itself.
         let is_below = |it: &PathBuf| it != copy && it.starts_with(copy) && !it.ends_with("..");
-        BTreeSet::from_iter(self.destinations().filter(is_below))
+        let all = self.headers().into_iter().map(|it| it.destination);
+        all.filter(is_below).collect()
     }
 
     /// Returns the bin of the nearest copy to which the entry at `path` was delivered, and the base
@@ -46,11 +47,10 @@ impl Records {
     /// the user's edits.
     pub fn add_related(&self, record: &mut Record, origin: &Origin, tree: &Tree) {
         let here = record.destination.clone();
-        let is_related = |it: &PathBuf| it.starts_with(&here) || here.starts_with(it);
-        let paths = self
-            .destinations()
-            .filter(|it| *it != here && is_related(it));
-        let mut others = Vec::from_iter(paths.map(|it| self.load(&it)));
+        let headers = self.headers();
+        let is_related = |it: &&PathBuf| it.starts_with(&here) != here.starts_with(it);
+        let paths = headers.iter().map(|it| &it.destination).filter(is_related);
+        let mut others = Vec::from_iter(paths.map(|it| self.load(it)));
         // The first version of each file counts.
         others.sort_by_cached_key(|it| Reverse(it.saved_at()));
         for other in &others {
@@ -66,7 +66,7 @@ impl Records {
                 record.add_from(other, tree, |it| Some(under(subpath, it)));
             }
         }
-        for other in self.misfiled(&here) {
+        for other in misfiled(&here, &headers) {
             record.add_from(&other, tree, |it| Some(it.to_owned()));
         }
     }

@@ -4,7 +4,7 @@ use std::fs;
 use std::ops::ControlFlow;
 use std::os::unix::fs::{MetadataExt, symlink};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use peerglass_store::update::{
     Bin, Change, Doubt, Origin, Reverted, Update, UpdateError, expire, undo,
@@ -208,6 +208,42 @@ fn an_update_stops_if_its_copy_is_renamed_meanwhile_and_resumes_there() {
         term.out = renamed;
         assert_eq!(changes(&term.update(root)), [("task", Change::Replaced)]);
     }
+}
+
+#[test]
+fn a_single_file_that_is_renamed_during_its_update_is_not_recreated() {
+    let mut term = Term::new();
+    fs::remove_dir(term.sender()).unwrap();
+    fs::write(term.sender(), "the first").unwrap();
+    term.download(term.publish());
+    fs::write(term.sender(), "the second").unwrap();
+    let root = term.publish();
+    let (mut update, _) = term.plan(root).unwrap();
+    term.stage(&update);
+    let renamed = term.out.with_file_name("renamed");
+    fs::rename(&term.out, &renamed).unwrap();
+    let applied = update.apply(&[], true, &mut || ControlFlow::Continue(()));
+    assert!(matches!(applied, Err(UpdateError::Replaced)));
+    assert!(!term.out.exists());
+    drop(update);
+    term.out = renamed;
+    assert_eq!(changes(&term.update(root)), [("", Change::Replaced)]);
+}
+
+#[test]
+fn a_bin_is_listed_after_a_folder_above_its_copy_was_renamed() {
+    let mut term = Term::new();
+    let [old, new] = ["autumn", "archive"].map(|it| term.out.with_file_name(it));
+    fs::create_dir_all(old.join("maths")).unwrap();
+    term.out = old.join("maths/course");
+    write(&term.sender(), "task", "the first");
+    term.download(term.publish());
+    write(&term.sender(), "task", "the second");
+    term.update(term.publish());
+    fs::rename(old, &new).unwrap();
+    let bins = term.records().prune(UNIX_EPOCH);
+    let copies = Vec::from_iter(bins.iter().map(Bin::copy));
+    assert_eq!(copies, [new.join("maths/course").canonicalize().unwrap()]);
 }
 
 #[test]
