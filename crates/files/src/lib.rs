@@ -118,6 +118,7 @@ mod left_out;
 mod limits;
 mod listed;
 mod nearby;
+mod nesting;
 mod node;
 mod notices;
 mod offer;

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use peerglass_node::codes::Code as ShortCode;
 use peerglass_node::internal::CodeExt;
 use peerglass_store::internal::storable_name;
-use peerglass_store::update::Records;
 
 use super::{Files, push_to};
 use crate::codes::query::Query;
@@ -14,15 +13,15 @@ use crate::codes::session::Session;
 use crate::error::{Code, Error, While};
 use crate::follow::followed::{load_followed, published_name};
 use crate::get::{Fetched, Fetcher};
-use crate::hint::Hint;
 use crate::kept::{KeepRequest, Kept};
+use crate::nesting;
 use crate::options::get::GetOptions;
 use crate::output_paths::{absolute, is_folder};
 use crate::patterns::{Patterns, has_wildcard};
 use crate::raw_path::RawPath;
 use crate::report::Emit;
 use crate::requests::Request;
-use crate::saved::{Contents, Saved};
+use crate::saved::Saved;
 use crate::share::plan::{Daemon, explain_old_daemon, report_unserved};
 use crate::source::Source;
 use crate::tasks::Pending;
@@ -96,7 +95,7 @@ impl Files {
         for (index, request) in handover.requests.into_iter().enumerate() {
             let warning = handover
                 .has_default_targets
-                .then(|| self.nesting_warning(&request));
+                .then(|| nesting::of_kept_whole(&self.dir, &request));
             let earlier = Saved::new(self.dir.path()).read().unwrap_or_default();
             let reply = self.dir.query(&Request::Keep(request));
             if reply.is_err() && daemon == Daemon::Started && index == 0 {
@@ -104,7 +103,8 @@ impl Files {
             }
             let reply = reply.map_err(|why| explain_old_daemon(why, KEEPING))?;
             reply.into_iter().try_for_each(&mut *emit)?;
-            if let Some(warning) = warning.flatten().or_else(|| self.part_warning(&earlier)) {
+            let of_part = || nesting::of_kept_part(&self.dir, &earlier);
+            if let Some(warning) = warning.flatten().or_else(of_part) {
                 self.dir.reporter.warn(warning);
             }
         }
@@ -112,89 +112,6 @@ impl Files {
             report_unserved(&self.dir)?;
         }
         Ok(())
-    }
-
-    /// Returns a warning if the newest download is a part of one of the `earlier` ones, and is kept
-    /// inside that one or in its place.
-    fn part_warning(&self, earlier: &Contents) -> Option<String> {
-        let mut all = Saved::new(self.dir.path()).read().ok()?.downloads;
-        let (_, inner) = all.pop_last()?;
-        let part = inner.target();
-        let (outer, subpath) = earlier.downloads.values().find_map(|it| {
-            let subpath = inner.origin.strip_prefix(&format!("{}/", it.origin))?;
-            part.starts_with(it.target()).then_some((it, subpath))
-        })?;
-        let (copy, unshare) = (outer.target(), Hint::new("unshare").arg(&part));
-        let place = copy.join(subpath);
-        if part == place {
-            return Some(format!(
-                "{} is kept already, and now this part of it is kept too: if you wanted it only \
-                 once, run `{unshare}` when it has arrived",
-                name(&copy)
-            ));
-        } else if part != copy {
-            return Some(format!(
-                "this goes to {}, although the kept download has it at {}: to change that one, run \
-                 `{unshare}`, and give the second path to -o",
-                name(&part),
-                name(&place)
-            ));
-        }
-        let whole = outer.describe().name;
-        let keep = Hint::new("get").switch("--keep").switch("--update");
-        let keep = keep.arg(whole.as_ref().unwrap_or(&outer.request.source));
-        inner.request.may_replace().then(|| {
-            format!(
-                "only this part of {} is kept from now on: to keep all of it again, run `{}` when \
-                 the part has arrived",
-                name(&copy),
-                keep.flag("-o", &copy)
-            )
-        })
-    }
-
-    /// Returns a warning if `request` puts a whole share inside what may be a copy of it. A ticket
-    /// names no folder, and an update removes files, so only the user can choose that copy.
-    fn nesting_warning(&self, request: &KeepRequest) -> Option<String> {
-        let followed = load_followed(&self.dir).ok()?;
-        let published = published_name(&followed, &request.source).ok()?;
-        let (sender, root, is_whole) = match &published {
-            Some((publisher, path)) => (
-                publisher.info().map(|it| it.id.to_bytes()),
-                None,
-                !path.contains('/'),
-            ),
-            None => {
-                let Source {
-                    root, path, ticket, ..
-                } = Source::parse(&request.source).ok()?;
-                (
-                    ticket.map(|it| it.peer.to_bytes()),
-                    Some(root),
-                    path.is_empty(),
-                )
-            }
-        };
-        if !is_whole || request.is_selection() {
-            return None;
-        }
-        let (records, target) = (Records::new(self.dir.path()), request.target.path());
-        let outer = records.above(&target).find(|record| {
-            let origin = record.origin();
-            let names = origin.name.as_ref().zip(published.as_ref());
-            let may_be_same = names.is_none_or(|(earlier, (_, name))| earlier == name);
-            root.is_some_and(|it| record.is_of(&it))
-                || sender.is_some() && origin.sender == sender && may_be_same
-        })?;
-        let outer = outer.destination();
-        let unshare = Hint::new("unshare").arg(&target);
-        let keep = Hint::new("get").switch("--keep").switch("--update");
-        let keep = keep.arg(&request.source).flag("-o", outer);
-        Some(format!(
-            "this copy goes inside the earlier download {}: if both are the same folder, run \
-             `{unshare}`, move the inner copy away, and run `{keep}`",
-            name(outer)
-        ))
     }
 
     async fn requests_of_code(

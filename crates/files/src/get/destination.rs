@@ -30,6 +30,7 @@ use super::tree::{fetch_tree, filter};
 use crate::bins::BinWatch;
 use crate::change::{Change, ChangeKind};
 use crate::error::{Code, Error, While};
+use crate::nesting;
 use crate::output_paths::is_vacant;
 use crate::patterns::Patterns;
 use crate::report::{Reporter, Stage};
@@ -143,13 +144,17 @@ impl Policy {
         let merges = self.update && target.out.symlink_metadata().is_ok();
         if (self.update || get.overwrite) && !self.is_unattended && self.patterns.is_none() {
             let (policy, out) = (self.clone(), target.out.clone());
-            let is_first = target.record.is_empty();
+            let (root, is_first) = (get.root, target.record.is_empty());
             blocking(move || {
-                if policy.update && !merges {
-                    doubt::warn_of_nesting(&out, &policy);
+                let (records, origin) = (&policy.records, &policy.origin);
+                if policy.update
+                    && !merges
+                    && let Some(warning) = nesting::of_whole(records, &out, origin, root)
+                {
+                    policy.reporter.warn(warning);
                 }
-                if is_first {
-                    doubt::warn_of_misplaced_part(&out, &policy);
+                if is_first && let Some(warning) = nesting::of_part(records, &out, origin) {
+                    policy.reporter.warn(warning);
                 }
                 Ok(())
             })

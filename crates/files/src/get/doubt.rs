@@ -3,11 +3,9 @@
 use std::path::Path;
 
 use peerglass_core::internal::escape::word;
-use peerglass_store::update::{Doubt, Origin, Record, Records};
+use peerglass_store::update::{Doubt, Records};
 
-use super::destination::Policy;
 use crate::error::{Code, Error, Held};
-use crate::output_paths::is_same_path;
 use crate::report::Reporter;
 use crate::text::{count, name};
 
@@ -77,38 +75,4 @@ pub(super) fn report_unrecorded(
         "there is no record of an earlier download to {path}: nothing in it is removed, and each \
          file that differs is kept beside the new one"
     ));
-}
-
-/// Warns if a part of a download is about to be written elsewhere in that download. It blocks.
-pub(super) fn warn_of_misplaced_part(out: &Path, policy: &Policy) {
-    let with_place = |outer: Record| Some((outer.place_of(&policy.origin)?, outer));
-    if let Some((place, outer)) = policy.records.above(out).find_map(with_place)
-        && place != outer.destination()
-        && !is_same_path(&place, out)
-    {
-        policy.reporter.warn(format_args!(
-            "this goes to {}, although the download has it at {}: to change that one, give {} \
-             to -o",
-            name(out),
-            name(&place),
-            word(outer.destination())
-        ));
-    }
-}
-
-/// Warns if an update finds nothing at `out`, and puts a whole share inside a download from the
-/// same sender. The user may have run it in the copy. It blocks.
-pub(super) fn warn_of_nesting(out: &Path, policy: &Policy) {
-    let Origin { sender, part, .. } = &policy.origin;
-    if sender.is_some()
-        && part.as_deref() == Some("")
-        && let Some(outer) = (policy.records.above(out)).find(|it| it.origin().sender == *sender)
-    {
-        policy.reporter.warn(format_args!(
-            "{} is a new copy inside an earlier download: only if both are the same folder, delete \
-             the new copy, and give {} to -o",
-            name(out),
-            word(outer.destination())
-        ));
-    }
 }

@@ -9,8 +9,9 @@ use peerglass_core::plain::one_line;
 use peerglass_store::internal::lasting_identity;
 
 use super::copied::{former_folder, missing_namesake, originals, remember_times};
+use super::exceptions::warn_of_unused_exceptions;
 use super::listing::Omitted;
-use super::mistakes::{self, warn_of_unused_exceptions};
+use super::mistakes;
 use super::moved::following_moves;
 use super::remembered::{remember, remember_lifted};
 use super::sightings::Sightings;

@@ -2,6 +2,7 @@
 
 mod copied;
 mod escapes;
+mod exceptions;
 mod excludes;
 mod listing;
 mod mistakes;
