@@ -227,6 +227,27 @@ def test_a_memory_that_returns_to_its_first_value_is_seen() -> None:
     assert checked.broken is None and "remembers" in checked.gaps[0]
 
 
+def test_a_memory_that_excuses_only_a_rare_run_is_seen() -> None:
+    class Commits(pg.Protocol):
+        def start(self, cx: pg.Context) -> None:
+            self.senders: list[int] = []
+            if cx.me != 0:
+                cx.send(0, None)
+
+        def on_message(self, sender: pg.Peer, message: None, cx: pg.Context) -> None:
+            self.senders.append(int(sender))
+
+    def commit_follows_vote(world: pg.World) -> None:
+        senders = getattr(world.peers[0].state, "senders", [])
+        votes.update([True] * (len(senders) in (4, 6) and senders != [2, 5, 4, 1]))
+        assert votes or len(senders) != 5
+
+    lab = pg.Scenario(Commits, peers=7, invariants=[commit_follows_vote])
+    for seed in range(4):
+        votes = set[bool]()
+        assert lab.hunt(seed=seed, runs=5000, kinds=[]).broken
+
+
 def test_a_memory_is_seen_even_if_it_accuses_no_state() -> None:
     class Toggles(Terms):
         def start(self, cx: pg.Context) -> None:
