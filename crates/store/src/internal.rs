@@ -16,7 +16,7 @@ use crate::source::{Local, ReadError};
 
 pub use crate::download::plan::{Scope, Selection};
 pub use crate::import::directory::measure_except;
-pub use crate::paths::{is_system_entry, resolved, under};
+pub use crate::paths::{is_mount_point, is_system_entry, resolved, under};
 pub use crate::platform::names::{for_windows, storable_name};
 pub use crate::platform::{Lock, flush_path, free_space, lasting_identity, sync_all};
 

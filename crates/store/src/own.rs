@@ -153,7 +153,7 @@ pub(crate) fn expected_in(directory: &str) -> Option<fn(&Path) -> bool> {
         "blocks" => |it| u8::from_str_radix(name(it), 16).is_ok(),
         "share" => |it| name(it) == "piped" || name(it).parse::<u64>().is_ok(),
         "unfinished" => |it| name(it).parse::<u64>().is_ok(),
-        RECORDS => |it| u128::from_str_radix(name(it), 16).is_ok(),
+        RECORDS => |it| u128::from_str_radix(name(&it.with_extension("")), 16).is_ok(),
         "chat" => |it| name(it).starts_with('@'),
         "followed" => |it| name(it).ends_with(".json"),
         "protocols" => |it| name(it).ends_with(".redb"),

@@ -104,7 +104,9 @@ pub(crate) fn disk_of(directory: &Path) -> Option<(u64, Option<u64>)> {
     Some((device, mount_id(directory)))
 }
 
-pub(crate) fn is_mount_point(path: &Path) -> bool {
+/// Returns whether a disk is mounted at `path`.
+#[must_use]
+pub fn is_mount_point(path: &Path) -> bool {
     is_directory(path) && path.parent().is_none_or(|up| disk_of(up) != disk_of(path))
 }
 

@@ -58,11 +58,11 @@ impl Term {
     }
 
     fn download(&self, root: Cid) {
+        let record = self.records().claim(&self.out);
         let mark = Bin::of(&self.out).mark();
         let download = Download::begin(&self.world.store, root, &self.out, true, 0).unwrap();
         download.fill(&self.world.source).unwrap();
         download.finish().unwrap();
-        let record = self.records().load(&self.out);
         record.add_to_bin(&self.tree(root), mark).unwrap();
         record
             .note(&self.tree(root), Origin::default(), &[], &|_| false)

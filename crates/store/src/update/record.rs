@@ -179,20 +179,24 @@ impl Record {
     }
 
     pub(super) fn save(&self) -> Result<(), StorageError> {
-        self.save_dated(None)
+        self.save_at(&self.file, None)
     }
 
-    /// Saves the record as of `time`, if given. Its time orders it among related records.
-    pub(super) fn save_dated(&self, time: Option<SystemTime>) -> Result<(), StorageError> {
+    /// Saves the record in `path` as of `time`, if given. Its time orders it among related records.
+    pub(super) fn save_at(
+        &self,
+        path: &Path,
+        time: Option<SystemTime>,
+    ) -> Result<(), StorageError> {
         let write = || -> io::Result<()> {
-            private::directory(private::parent(&self.file))?;
-            let mut file = private::temporary(&self.file)?;
+            private::directory(private::parent(path))?;
+            let mut file = private::temporary(path)?;
             self.write(file.as_file_mut())?;
             time.map_or(Ok(()), |it| file.as_file().set_modified(it))?;
             sync_all(file.as_file())?;
-            private::persist(file.into_temp_path(), &self.file)
+            private::persist(file.into_temp_path(), path)
         };
-        write().doing("write", &self.file)
+        write().doing("write", path)
     }
 }
 

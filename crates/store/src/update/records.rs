@@ -25,6 +25,9 @@ use crate::{Cid, HashKind, StorageError, private};
 
 /// The extension of an empty record that only locates a bin.
 const BIN_ONLY: &str = "bin";
+/// The extension of the record of a copy that was away when a download went to its path, as on an
+/// unmounted disk. It applies again when that copy is back.
+const AWAY: &str = "away";
 
 /// The records of a data directory.
 #[derive(Clone, Debug)]
@@ -56,7 +59,16 @@ impl Records {
     pub fn claim(&self, out: &Path) -> Record {
         self.follow(out);
         self.follow_renames(Header::read(self.empty(out).file));
-        self.load(out)
+        let mut record = self.load(out);
+        if record.root.is_some_and(|it| !record.is_of(&it))
+            && record.identity.is_some()
+            && record.identity != lasting_identity(&record.destination)
+        {
+            // If this fails, the changes that the copy has missed will count as the user's.
+            let _ = record.save_at(&record.file.with_extension(AWAY), record.saved_at());
+            record.identity = None;
+        }
+        record
     }
 
     /// Brings the bin of a copy that was moved to `out` there. Returns whether it has taken the
@@ -93,8 +105,25 @@ impl Records {
             }
             if let Some(moved) = moved {
                 self.relocate(moved, out, &mut headers);
+            } else if let Some(back) = self.returned_to(out).and_then(|it| it.load()) {
+                // Each copy has kept its bin, so only the records change places.
+                let other = self.load(out);
+                let other_time = other.saved_at();
+                if back.save_at(&other.file, back.saved_at()).is_ok() {
+                    let _ = other.save_at(&back.file, other_time);
+                }
+                headers = self.headers();
             }
         }
+    }
+
+    /// Returns the record of the copy that was [away](AWAY), and is at `out` again.
+    fn returned_to(&self, out: &Path) -> Option<Header> {
+        let here = self.empty(out);
+        let away = Header::read(here.file.with_extension(AWAY))?;
+        let identity = Some(lasting_identity(&here.destination)?);
+        let is_other = Header::read(here.file).is_none_or(|it| it.identity != identity);
+        (is_other && away.identity == identity).then_some(away)
     }
 
     /// Follows those of the `copies` that are gone because they, or a folder above them, have
@@ -126,7 +155,8 @@ impl Records {
     /// Returns the version that was last delivered to `out`, without reading the whole record.
     #[must_use]
     pub fn version(&self, out: &Path) -> Option<Cid> {
-        Header::read(self.empty(out).file)?.root
+        let usual = || Header::read(self.empty(out).file);
+        self.returned_to(out).or_else(usual)?.root
     }
 
     /// Makes `bin` known to [`Records::prune`], although its copy may be no download.
@@ -164,7 +194,10 @@ impl Records {
     fn moved_to(&self, out: &Path, headers: &[Header]) -> Option<Record> {
         let here = self.empty(out);
         let identity = Some(lasting_identity(&here.destination)?);
-        let same = headers.iter().filter(|it| it.identity == identity);
+        // The bin at the path of a copy that was away may be that of its successor.
+        let same = headers
+            .iter()
+            .filter(|it| it.identity == identity && it.file.extension().is_none());
         if same.clone().any(|it| it.file == here.file) {
             return None;
         }
@@ -220,7 +253,7 @@ impl Records {
             ..old
         };
         // An old record that stayed would be outdated when the copy is moved back.
-        if new.save_dated(saved_at).is_ok() {
+        if new.save_at(&new.file, saved_at).is_ok() {
             let _ = fs::remove_file(old_file);
         }
     }
