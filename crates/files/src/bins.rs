@@ -212,6 +212,9 @@ fn nothing_to_undo(bin: &Bin) -> String {
             name(copy),
             Hint::new("undo").arg(copy)
         ),
+        (None, None) if bin.copy().symlink_metadata().is_err() => {
+            "it does not exist: correct the path, or mount its disk".to_owned()
+        }
         (None, None) => "it has no bin, so no update or overwrite is known: `peerglass clean` \
                          lists the copies that have one"
             .to_owned(),

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use super::keeping::{keep, kept, wait_until_complete};
 use super::publishing::{publish_to, run};
 use super::{node, share};
-use crate::support::{Ended, Home, field, tree};
+use crate::support::{Ended, Home, field, tree, until};
 
 /// Shares `course` again, and updates `copy`.
 pub(super) fn update(teacher: &Home, pupil: &Home, copy: &str) -> Ended {
@@ -198,6 +198,56 @@ fn an_update_that_makes_a_new_copy_inside_the_old_one_warns() {
 }
 
 #[test]
+fn a_kept_copy_inside_itself_gets_a_warning_and_no_request_for_the_outer_one() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    let _keeper = node(&pupil, &[]);
+    let keep = |flag, copy| {
+        let said = keep(&pupil, &["teacher/course", flag, "-o", copy])
+            .fine()
+            .err;
+        wait_until_complete(&pupil);
+        said
+    };
+    for (copy, is_inside) in [
+        ("course", false),
+        ("course/course", true),
+        ("course", false),
+    ] {
+        assert_eq!(keep("--update", copy).contains("goes inside"), is_inside);
+    }
+    pupil.write("course/sheet", "mine");
+    keep("--overwrite", "course");
+    assert_eq!(pupil.read("course/sheet"), teacher.read("course/sheet"));
+}
+
+#[test]
+fn a_kept_copy_that_returns_in_place_of_a_newer_one_is_reported_and_then_updated() {
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let (_daemon, _) = publish_to(&teacher, &pupil);
+    let _keeper = node(&pupil, &[]);
+    let (copy, away) = (pupil.path("course"), pupil.path("disk/course"));
+    let keep = || drop(keep(&pupil, &["teacher/course", "-o", "course"]).fine());
+    let is_current = || copy.exists() && tree(&copy) == tree(&teacher.path("course"));
+    keep();
+    wait_until_complete(&pupil);
+    fs::create_dir(pupil.path("disk")).unwrap();
+    rename(&copy, &away).unwrap();
+    pupil.run(&["undo", "course"]).fails(3, &["mount its disk"]);
+    teacher.write("course/sheet", "the second week");
+    share(&teacher, &["course", "--publish"]).fine();
+    keep();
+    until("a new copy has arrived", is_current);
+    wait_until_complete(&pupil);
+    fs::remove_dir_all(&copy).unwrap();
+    rename(&away, &copy).unwrap();
+    assert!(field(&kept(&pupil)[0], "problem").contains("before it was away"));
+    keep();
+    wait_until_complete(&pupil);
+    assert!(is_current() && kept(&pupil)[0]["problem"].is_null());
+}
+
+#[test]
 fn an_interrupted_update_moves_with_its_copy() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, shared) = publish_to(&teacher, &pupil);
@@ -298,6 +348,31 @@ fn a_bind_mount_of_the_same_disk_is_a_disk_of_its_own() {
     assert_eq!(pupil.read("course/videos/1"), b"video");
     pupil.run(&["undo", "course"]).fine();
     assert_eq!(pupil.read("course/sheet"), b"week 1");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_part_on_another_disk_is_not_referred_to_the_copy_around_it() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    if Small::mount(&teacher.path("probe"), 64).is_none() {
+        return test_support::skip(WHY);
+    }
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let week = pupil.path("course/week");
+    let _volume = Small::bind(&week, &week);
+    let part = [
+        "get",
+        "--update",
+        field(&shared, "ticket"),
+        "week",
+        "-o",
+        "course/week",
+    ];
+    let said = run(&pupil, &part).fine().err;
+    assert!(said.contains("nothing in it is removed\n"), "{said}");
 }
 
 #[cfg(target_os = "linux")]

@@ -34,7 +34,7 @@ impl Service {
         let scope = self.scope();
         let new = blocking(move || record_of(&dir, request, scope)).await?;
         let saved = self.saved.load().await?;
-        let repeated = saved.downloads.iter().find(|(_, old)| repeats(&new, old));
+        let repeated = repeated_by(&new, &saved);
         let had_arrived = repeated.is_some_and(|(_, old)| old.current().is_some());
         let halted = repeated.filter(|(id, _)| self.downloads.has(**id));
         let repeated = repeated.map(|(id, _)| *id);
@@ -65,7 +65,7 @@ impl Service {
         let record = keeper.record();
         let wait = match record.target().exists() {
             true if had_arrived && record.request.update => COMPARISON_WAIT,
-            true if !record.request.may_replace() => TARGET_WAIT,
+            true if repeated.is_some() || !record.request.may_replace() => TARGET_WAIT,
             _ => Duration::ZERO,
         };
         keeper.start();
@@ -157,15 +157,15 @@ fn record_of(dir: &DataDir, request: KeepRequest, scope: String) -> Result<Recor
     })
 }
 
-/// Returns whether `new` has the same origin and target as `old`.
-fn repeats(new: &Record, old: &Record) -> bool {
-    let inside = new
-        .request
-        .file_name
-        .iter()
-        .map(|inner| new.target().join(inner.path()));
-    let mut targets = inside.chain([new.target()]);
-    new.origin == old.origin && targets.any(|it| is_same_path(&it, &old.target()))
+/// Returns the download that has the same origin and target as `new`. A file may have gone inside
+/// that target.
+fn repeated_by<'a>(new: &Record, saved: &'a Contents) -> Option<(&'a u64, &'a Record)> {
+    let at = |target: PathBuf| {
+        let mut all = saved.downloads.iter();
+        all.find(|(_, old)| old.origin == new.origin && is_same_path(&target, &old.target()))
+    };
+    let inside = || at(new.target().join(new.request.file_name.as_ref()?.path()));
+    at(new.target()).or_else(inside)
 }
 
 /// Records a request, and returns its id and record. A `repeated` request continues from the

@@ -93,8 +93,8 @@ impl Files {
         emit: Emit<'_, Kept>,
     ) -> Result<(), Error> {
         for (index, request) in handover.requests.into_iter().enumerate() {
-            let warning = handover
-                .has_default_targets
+            let is_new_update = request.update && !request.target.path().exists();
+            let warning = (handover.has_default_targets || is_new_update)
                 .then(|| nesting::of_kept_whole(&self.dir, &request));
             let earlier = Saved::new(self.dir.path()).read().unwrap_or_default();
             let reply = self.dir.query(&Request::Keep(request));

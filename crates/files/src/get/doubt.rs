@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use peerglass_core::internal::escape::word;
+use peerglass_store::internal::{is_mount_point, resolved};
 use peerglass_store::update::{Doubt, Records};
 
 use crate::error::{Code, Error, Held};
@@ -65,10 +66,18 @@ pub(super) fn report_unrecorded(
 ) {
     let path = name(out);
     if is_related && let Some(outer) = records.above(out).next() {
+        let (outer, inner) = (outer.destination(), resolved(out));
+        let mut between = inner.ancestors().take_while(|it| *it != outer);
+        // An update of the outer copy reaches no other disk.
+        let advice = match between.any(is_mount_point) {
+            true => String::new(),
+            false => format!(
+                ". To update it fully, give the download around it to -o: {}",
+                word(outer)
+            ),
+        };
         return reporter.info(format_args!(
-            "{path} is updated by itself for the first time, so nothing in it is removed. To \
-             update it fully, give the download around it to -o: {}",
-            word(outer.destination())
+            "{path} is updated by itself for the first time, so nothing in it is removed{advice}"
         ));
     }
     reporter.info(format_args!(

@@ -202,8 +202,8 @@ impl Record {
         self.arrived.as_ref().is_some_and(is_missing)
     }
 
-    /// Returns whether another download has written to the target since its version arrived. It
-    /// blocks.
+    /// Returns whether another download has written to the target since its version arrived, or an
+    /// earlier copy is back there. It blocks.
     fn is_replaced(&self, store: &DiskStore) -> bool {
         let delivered = Records::new(store.dir()).version(&self.target());
         (self.current().zip(delivered)).is_some_and(|(kept, cid)| kept.cid != cid.to_string())

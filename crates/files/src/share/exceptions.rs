@@ -54,7 +54,10 @@ pub(super) fn warn_of_unused_exceptions(
         };
         let meant = find_entry(path, |_, _| false, is_left_out)?;
         let why = match meant.map(|it| (way_to(&it, path, &excludes), it)) {
-            None => "it must match what one of this share's own patterns excludes",
+            None => {
+                "it must match what one of this share's own patterns excludes. To lift a pattern, \
+                 repeat it exactly after the `!`"
+            }
             Some(_) if exception.starts_with("!./") => "write it without the dot",
             Some((way, _)) if way.is_empty() => {
                 "a later pattern overrides it. To share all that it matches, give both, with the \

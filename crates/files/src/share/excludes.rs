@@ -111,7 +111,7 @@ impl Excludes {
         for pattern in earlier.iter().filter(is_new) {
             reporter.warn(format_args!(
                 "{} gets the pattern {}, because something excluded seems to have moved there: \
-                 --exclude {} shares all that it matches",
+                 --exclude {} lifts it for all that it matches",
                 name(path),
                 one_line(pattern),
                 word(format!("!{pattern}"))

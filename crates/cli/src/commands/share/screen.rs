@@ -212,8 +212,8 @@ fn report_earlier_versions(share: &Share, output: Output) {
     for Suspect { path, earlier, .. } in share.damaged.iter().take(MAX_NAMED) {
         output.warn(format_args!(
             "{} looks damaged: its content has changed but its modification time has not. It \
-                 is shared as it is. `peerglass repair` restores it; if you made the change, \
-                 accept it with `peerglass unshare {earlier}`",
+                 is shared as it is. `peerglass repair` restores it from parity or another \
+                 peer; if you made the change, accept it with `peerglass unshare {earlier}`",
             one_line(path)
         ));
     }
