@@ -305,6 +305,7 @@ lab = pg.Scenario(Draws, peers=1, asks=[pg.ask(0, 0)])
 IDS = "iter(range(10**9))"
 WRITTEN = "with open('ids', 'w') as it: it.write('1\\n' * 10**5)\n"
 LIBRARY = "library = type('Library', (), {'__module__': 'library'})(); library.ids = []\n"
+NESTED = f"class Ids: pass\nids = Ids(); ids.names, ids.inner = (), Ids(); ids.inner.all = {IDS}\n"
 CACHED = "class Ids: all = functools.cached_property(lambda _: "
 
 
@@ -321,6 +322,12 @@ CACHED = "class Ids: all = functools.cached_property(lambda _: "
         (f"def ids(it={IDS}): return next(it)", "ids()"),
         ("def ids(): ids.last += 1; return ids.last\nids.last = 0", "ids()"),
         (f"class Ids: __slots__ = ('all',)\nids = Ids(); ids.all = {IDS}", "next(ids.all)"),
+        (f"ids = {{{IDS}}}", "next(*ids)"),
+        (f"ids = frozenset([{IDS}])", "next(*ids)"),
+        (f"import collections; ids = collections.deque([{IDS}])", "next(ids[0])"),
+        (f"{NESTED}ids.names = [*range(1000)]", "next(ids.inner.all)"),
+        (f"{NESTED}ids.names = {{*range(1000)}}", "next(ids.inner.all)"),
+        ("class Ids: __slots__ = ('last',)\nids = Ids(); ids.last = 0", "setattr(ids, 'last', 1)"),
         (f"{WRITTEN}ids = open('ids')", "ids.readline()"),
         (f"{WRITTEN}ids = open('ids', 'r+')", "next(ids, 0)"),
         (f"{WRITTEN}ids = open('ids', 'rb')", "ids.read(1)"),
@@ -338,6 +345,26 @@ def test_a_counter_is_a_gap_even_if_its_repr_hides_it(
     gaps = gaps_of(method, source, tmp_path, monkeypatch)
     getattr(sys.modules["election"].ids, "close", int)()
     assert re.search(r"`ids[\w.]*` changed", gaps)
+
+
+@pytest.mark.parametrize(
+    ("method", "clock"), [("check", "cx.now"), ("check", "time.time"), ("hunt", "time.time")]
+)
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "TIMES.append({}); self.is_late = TIMES.pop() > 10**10",
+        "note({}); self.is_late = TIMES.pop() > 10**10",
+        "LAST.update(at={}); self.is_late = LAST['at'] > 10**10; LAST.clear()",
+    ],
+)
+def test_a_time_is_not_logged_in_a_global_from_which_a_handler_takes_it(
+    statement: str, method: str, clock: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    head = "import time\nTIMES, LAST = [], {}\ndef note(at): TIMES.append(at)"
+    reading = clock if clock == "cx.now" else f"{clock}()"
+    source = HIDDEN.format(head=head, statement=statement.format(reading))
+    assert clock in gaps_of(method, source, tmp_path, monkeypatch)
 
 
 @pytest.mark.parametrize("file", ["open('log', 'w')", "open('log', 'w+')", "io.StringIO()"])

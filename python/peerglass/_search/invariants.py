@@ -28,7 +28,6 @@ from peerglass.protocol import World
 _MAX_VALUES = 10_000
 _MAX_SIMULATED_VALUES = 500
 """The limit for handlers, and in a simulation, which may be one of thousands."""
-_ATOMS = (int, float, str, bytes)
 _KEPT_WORLDS = 100
 """An invariant's variables may change back, so they are compared in each of these first worlds."""
 _SAMPLED_WORLDS = (0, 4, 9, 20, 41, 84)
@@ -237,7 +236,7 @@ def named(invariant: Any) -> Any:
 
 def _is_same(new: Contents, old: Contents) -> bool:
     return len(new) == len(old) and all(
-        a is b or (type(a) in _ATOMS and type(a) is type(b) and a == b)
+        a is b or (type(a) in probes.ATOMS and type(a) is type(b) and a == b)
         for a, b in zip(new, old, strict=True)
     )
 
@@ -256,7 +255,7 @@ def _places(invariant: Any, most: int) -> Iterator[Place]:
             yield value
             # What it will hold after a reset counts too.
             values += _initial(value, held := value.read()) + held if len(seen) < most else []
-        elif len(seen) < most and id(value) not in seen and type(value) not in _ATOMS:
+        elif len(seen) < most and id(value) not in seen and type(value) not in probes.ATOMS:
             seen.add(id(value))
             place = _contents(value)
             values += [place] if place else [*_slots(value), *probes.parts(value, is_users_module)]

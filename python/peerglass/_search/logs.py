@@ -43,13 +43,15 @@ WRITERS = {"append", "appendleft", "extend", "add", "update"}
 _METHODS = dict.fromkeys([*dir(str), *dir(dict), "isoformat", "strftime"], _Fate.RETURNED)
 _METHODS |= dict.fromkeys(WRITERS, _Fate.LOGGED)
 _LEVELS = {"debug", "info", "warning", "error", "exception", "critical", "log"}
-_CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
+CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
 _Scope = ChainMap[str, Any]
 """The locals, the globals that a search watches, and the built-in names."""
 _Followed = tuple[tuple[CodeType, str], ...]
 """The variables through which a value has passed."""
 _VALUE = object()
 """Stands for the followed value among the arguments of a call."""
+NO_LOGS: list[int] = []
+"""The `id`s of the containers that handlers read, and may take a time from, in running searches."""
 
 
 def is_logged(frame: FrameType | None = None) -> bool:
@@ -68,7 +70,7 @@ def is_log(name: str, value: Any, handlers: list[FunctionType]) -> bool:
         own = name if type(it.__globals__.get(owner)) is ModuleType else last
         for code in codes_of(it.__code__):
             fates.update(_fates_of(code, own, ChainMap({}, it.__globals__, it.__builtins__)))
-    return isinstance(value, _CONTAINERS) and fates == {_Fate.LOGGED}
+    return isinstance(value, CONTAINERS) and fates == {_Fate.LOGGED}
 
 
 def _fates_of(code: CodeType, name: str, scope: _Scope, seen: _Followed = ()) -> list[_Fate]:
@@ -166,8 +168,9 @@ def _member(owner: Any, name: Any) -> Any:
 
 def _writes(path: list[str], owners: list[Any], scope: _Scope) -> bool:
     """Returns whether a path is the method by which an output or a global container logs."""
-    if path[-1] in WRITERS:  # A handler's global that is no log is a gap of its own.
-        return isinstance(scope.get(path[0]), _CONTAINERS) and path[0] not in scope.maps[0]
+    if path[-1] in WRITERS:
+        variable = None if path[0] in scope.maps[0] else scope.get(path[0])
+        return isinstance(variable, CONTAINERS) and id(variable) not in NO_LOGS
     owners = owners if path[-1] in _LEVELS else owners[-1:]
     return path == ["cx", "step"] or any(path[-1] in _logging_methods(it) for it in owners)
 

@@ -15,6 +15,7 @@ import pickle
 import random
 import sys
 from abc import ABCMeta
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum
 from itertools import count, groupby, islice, pairwise, product
@@ -25,7 +26,7 @@ from weakref import WeakKeyDictionary
 
 from peerglass._native import Context
 from peerglass._scenario.unreached import codes_of
-from peerglass._search.logs import WRITERS, is_log, steps_of
+from peerglass._search.logs import CONTAINERS, NO_LOGS, WRITERS, is_log, steps_of
 from peerglass._search.result import Result
 from peerglass._search.system_inputs import Owner, Tables, unwatched_clocks, watching
 from peerglass._world.frames import is_users_module
@@ -39,7 +40,9 @@ _MAX_HELD, _MAX_REACHED, _VERSIONS = 200, 50_000, count()
 _HEAP_TYPE = 1 << 9
 _REFLECTION = {"globals", "eval", "exec", "import_module", "__import__", "modules"}
 """Code with these names can read any variable."""
-_HOLDERS = (tuple, list, dict, property, functools.partial, MethodType, type(len), type([].__len__))
+_HOLDERS = (tuple, list, dict, set, frozenset, deque, property, functools.partial, MethodType)
+_HOLDERS += (type(len), type([].__len__))
+ATOMS = (int, float, str, bytes)
 PLAIN_METACLASSES = (type, ABCMeta)
 """The grader's stand-ins have another, and fetch their attributes from another process."""
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
@@ -88,9 +91,20 @@ def shared_state(protocols: Classes) -> Snapshot:
 
     These are class attributes, globals, closures and defaults, also of the code in `used_by`.
     """
-    modules = {of.__module__ for of in _own_classes(protocols)}
-    data = (it for it in _all_variables(protocols).items() if not isinstance(it[1], _CODE))
-    return {name: repr(_state_of(value, modules)) for name, value in data}
+    used = _Used(protocols)
+    data = (it for it in used.variables.items() if not isinstance(it[1], _CODE))
+    return {name: repr(_state_of(value, used.modules)) for name, value in data}
+
+
+class _Used:
+    """The code that the handlers of some protocols use in their own modules, and its variables."""
+
+    def __init__(self, protocols: Classes) -> None:
+        self.owners = used_by(_own_classes(protocols))
+        self.modules = {it.__module__ for it in self.owners}
+        pairs = [pair for variables in self.owners.values() for pair in variables.items()]
+        self.variables, self.values = dict(pairs), [value for _, value in pairs]
+        self.functions = [it for it in (*self.owners, *self.values) if type(it) is FunctionType]
 
 
 def _own_classes(protocols: Classes) -> list[type]:
@@ -117,7 +131,13 @@ def code_in(value: Any, modules: set[str]) -> list[Owner]:
 
 def _held(value: Any, modules: set[str]) -> list[Any]:
     """Returns `value` and what it holds. A library's objects, such as loggers, hold only caches."""
-    return [*islice(reachable([value], lambda it: parts(it, modules.__contains__)), _MAX_HELD)]
+
+    def inside(holder: Any) -> Iterator[Any]:
+        # The holder's `repr` shows atoms, and a long list of them would use up the limit.
+        first = parts(holder, modules.__contains__)[:_MAX_HELD]
+        return (it for it in first if type(it) not in ATOMS)
+
+    return [*islice(reachable([value], inside), _MAX_HELD)]
 
 
 def parts(value: Any, is_own: Callable[[str], bool]) -> list[Any]:
@@ -130,7 +150,7 @@ def parts(value: Any, is_own: Callable[[str], bool]) -> list[Any]:
     if not (is_open or (is_plain and is_own(_module_of(value)))):
         return []
     slots = gc.get_referents(value) if hasattr(type(value), "__slots__") else []
-    return [getattr(value, "__dict__", None), *slots]
+    return [getattr(value, "__dict__", None), tuple(slots)]
 
 
 def _state_of(value: Any, modules: set[str]) -> object:
@@ -165,10 +185,9 @@ def may_reach_numpy(protocols: Classes) -> bool:
 
     That is any code outside the standard library and this package that `used_by` does not read.
     """
-    owners = used_by(_own_classes(protocols))
-    values = (it for variables in owners.values() for it in variables.values())
-    held = (it for value in values for it in _held(value, set()))
-    packages = {_module_of(it) for it in held if not (isinstance(it, Owner) and it in owners)}
+    used = _Used(protocols)
+    held = (it for value in used.values for it in _held(value, set()))
+    packages = {_module_of(it) for it in held if not (isinstance(it, Owner) and it in used.owners)}
     foreign = {it.partition(".")[0] for it in packages if is_users_module(it)}
     return "numpy" in foreign or (bool(foreign) and "numpy" in sys.modules)
 
@@ -187,9 +206,8 @@ def outside_inputs(
     The wrapper of a library may pass it the time or the `cx` through a global. If peers are run
     again (`replays`), that tests whether they depend on more.
     """
-    owners, variables = used_by(_own_classes(protocols)), _all_variables(protocols)
-    functions = [it for it in (*owners, *variables.values()) if isinstance(it, FunctionType)]
-    now, left = shared_state(protocols), _LEFT_BEHIND.setdefault([*functions, Protocol][0], {})
+    used, now = _Used(protocols), shared_state(protocols)
+    variables, left = used.variables, _LEFT_BEHIND.setdefault([*used.functions, Protocol][0], {})
     # A cache may grow, unless handlers keep their state in it.
     is_stateful = result and result.difference and result.probed
     changed = now.items() - old.items()
@@ -200,7 +218,7 @@ def outside_inputs(
         for name, value in variables.items()
         if left.get(name, "") == now.get(name)
         and not (result and result.replays and _is_time_or_cx(value))
-        and (not is_log(name, value, functions) or _may_read(readers, name, value))
+        and (not is_log(name, value, used.functions) or _may_read(readers, name, value))
     ]
 
 
@@ -233,18 +251,13 @@ def reachable(roots: Iterable[Any], parts: Callable[[Any], Iterable[Any]]) -> It
             pending += parts(value)
 
 
-def _all_variables(protocols: Classes) -> dict[str, Any]:
-    owners = used_by(_own_classes(protocols))
-    return {name: value for variables in owners.values() for name, value in variables.items()}
-
-
 def markers(protocols: Classes) -> set[type]:
     """Returns the classes of the variables that handlers compare by identity, which copies lose."""
-    codes = (code for it in used_by(_own_classes(protocols)) for code in codes_of(it))
-    compared = {pair for code in codes for pair in _compared(code)}
+    used = _Used(protocols)
+    compared = {pair for it in used.owners for code in codes_of(it) for pair in _compared(code)}
     return {object} | {
         type(it)
-        for name, it in _all_variables(protocols).items()
+        for name, it in used.variables.items()
         for test in _TESTS[: None if type(it).__eq__ is object.__eq__ else 1]
         if (name.split(".")[-1], test) in compared and not isinstance(it, Enum)
     }
@@ -272,17 +285,19 @@ def _is_time_or_cx(value: Any) -> bool:
 @contextlib.contextmanager
 def system_inputs(protocols: Classes) -> Iterator[set[str]]:
     """Yields a set that gets a gap for each clock and RNG of the system that the block reads."""
-    gaps, owners, tables = set[str](), used_by(_own_classes(protocols)), Tables()
-    modules = {it.__module__ for it in owners}
-    for owner, variables in owners.items():
+    gaps, used, tables = set[str](), _Used(protocols), Tables()
+    for owner, variables in used.owners.items():
         for name, value in variables.items():
             first, _, key = name.partition(".")
             if type(module := getattr(owner, "__globals__", {}).get(first)) is ModuleType:
                 tables.append((module, {key: value}))
-            tables += ((it, it) for it in _held(value, modules) if type(it) is dict)
-    with watching(owners, tables, gaps), contextlib.ExitStack() as stack:
-        for name, value in _all_variables(protocols).items():
-            gaps.update(unwatched_clocks(name, _held(value, modules)))
+            tables += ((it, it) for it in _held(value, used.modules) if type(it) is dict)
+    with watching(used.owners, tables, gaps), contextlib.ExitStack() as stack:
+        for name, value in _Used(protocols).variables.items():  # Now they hold the wrappers.
+            gaps.update(unwatched_clocks(name, _held(value, used.modules)))
+            if isinstance(value, CONTAINERS) and not is_log(name, value, used.functions):
+                NO_LOGS.append(id(value))
+                stack.callback(NO_LOGS.remove, id(value))
         if request := remote(protocols):
             request("watch", [it for it in _own_classes(protocols) if _CHANNEL in vars(it)])
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
