@@ -1,6 +1,7 @@
 //! Updates of an earlier download: cases here, and random histories in `model`.
 #![cfg(unix)]
 
+mod away;
 mod bin;
 mod model;
 

@@ -84,6 +84,7 @@ const ALLOWED: &[(&str, usize, &str)] = &[
     ),
     ("store/src/private.rs", 2, DATA),
     ("store/src/saved.rs", 3, DATA),
+    ("store/src/update/away.rs", 1, DATA),
     (
         "store/src/update/expiry.rs",
         2,

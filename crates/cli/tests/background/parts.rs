@@ -288,7 +288,7 @@ fn an_undo_waits_until_a_disk_in_its_copy_is_unmounted() {
     teacher.write("course/week/task", "task");
     let (_daemon, shared) = publish_to(&teacher, &pupil);
     pupil.fetch(&shared, "course");
-    for file in ["course/sheet", "course/week/task"] {
+    for file in ["course/sheet", "course/week/task", "course/year"] {
         teacher.write(file, "the second week");
     }
     update(&teacher, &pupil, "course");
@@ -298,6 +298,7 @@ fn an_undo_waits_until_a_disk_in_its_copy_is_unmounted() {
         return test_support::skip(WHY);
     };
     pupil.run(&["undo", "course"]).fails(1, &["unmount it"]);
+    assert_eq!(pupil.text("course/year"), "the second week");
     drop(mounted);
     pupil.run(&["undo", "course"]).fine();
     assert_eq!(pupil.text("course/week/task"), "task");

@@ -144,6 +144,20 @@ impl Bin {
         journals.find(Journal::can_be_undone)?.modified().ok()
     }
 
+    /// Keeps the operations from being undone, or only those later than `since`.
+    pub(crate) fn close_history(&self, since: Option<SystemTime>) -> Result<(), StorageError> {
+        let journals = self
+            .operations()
+            .into_iter()
+            .flat_map(|it| Journal::read(it.1));
+        let is_later = |it: &Journal| since.is_none() || it.modified().ok() > since;
+        for mut journal in journals.filter(|it| it.can_be_undone() && is_later(it)) {
+            let closed = journal.close_with(&Step::Final);
+            closed.doing("write", &journal.directory)?;
+        }
+        Ok(())
+    }
+
     /// Returns the end of the history so far.
     #[must_use]
     pub fn mark(&self) -> Mark {

@@ -73,18 +73,10 @@ impl Operation {
 
     /// Keeps the operations on a deleted copy from being undone on the new one at its path.
     pub(crate) fn close_history(&self) -> Result<(), StorageError> {
-        let operations = self
-            .bin
-            .operations()
-            .into_iter()
-            .filter(|_| self.was_vacant);
-        let journals = operations.flat_map(|(_, directory)| Journal::read(directory));
-        for mut journal in journals.filter(Journal::can_be_undone) {
-            journal
-                .close_with(&Step::Final)
-                .doing("write", &journal.directory)?;
+        match self.was_vacant {
+            true => self.bin.close_history(None),
+            false => Ok(()),
         }
-        Ok(())
     }
 
     /// Fails unless the bin has room for steps at these `subpaths`. The files themselves need none.

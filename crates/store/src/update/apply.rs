@@ -387,7 +387,7 @@ impl Update {
     }
 }
 
-/// Returns whether a directory is at `path`, and is the open one, if there is that.
+/// Returns whether `path` is the open `directory`. Without one, any directory counts.
 fn is_still_at(directory: Option<&File>, path: &Path) -> bool {
     let id = |found: io::Result<fs::Metadata>| identity(path, &found.ok()?);
     is_directory(path) && directory.is_none_or(|it| id(it.metadata()) == id(path.metadata()))

@@ -31,6 +31,7 @@
 //! **Unstable**: only `peerglass-files` uses this module.
 
 mod apply;
+mod away;
 mod base;
 mod expiry;
 mod index;

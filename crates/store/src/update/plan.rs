@@ -55,6 +55,13 @@ pub enum UpdateError {
         .1.display()
     )]
     OtherDisk(PathBuf, PathBuf),
+    /// The disk has no room for the journal of an undo, but an interrupted update here.
+    #[error(
+        "the disk is full: delete the unfinished update {}, or free other space there, and repeat \
+         the command",
+        .0.display()
+    )]
+    Crowded(PathBuf),
     /// The data directory has no record of the download that is to be undone.
     #[error(
         "this data directory has no record of its last change: give the one that made that \

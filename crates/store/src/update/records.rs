@@ -11,6 +11,7 @@ use std::time::SystemTime;
 
 use data_encoding::HEXLOWER;
 
+use super::away::is_set_aside;
 use super::expiry::expire;
 use super::record::Record;
 use super::record_format::Header;
@@ -25,9 +26,6 @@ use crate::{Cid, HashKind, StorageError, private};
 
 /// The extension of an empty record that only locates a bin.
 const BIN_ONLY: &str = "bin";
-/// The extension of the record of a copy that was away when a download went to its path, as on an
-/// unmounted disk. It applies again when that copy is back.
-const AWAY: &str = "away";
 
 /// The records of a data directory.
 #[derive(Clone, Debug)]
@@ -54,18 +52,16 @@ impl Records {
         read.unwrap_or_else(|| self.empty(out))
     }
 
-    /// As [`Records::load`], for a command that changes `out`, which may have been moved there.
+    /// As [`Records::load`], for a command that changes `out`. A copy may have been moved there, and
+    /// the earlier one may be [away](super::away).
     #[must_use]
     pub fn claim(&self, out: &Path) -> Record {
         self.follow(out);
         self.follow_renames(Header::read(self.empty(out).file));
         let mut record = self.load(out);
-        if record.root.is_some_and(|it| !record.is_of(&it))
-            && record.identity.is_some()
-            && record.identity != lasting_identity(&record.destination)
-        {
-            // If this fails, the changes that the copy has missed will count as the user's.
-            let _ = record.save_at(&record.file.with_extension(AWAY), record.saved_at());
+        if record.is_away() {
+            self.set_aside(&record);
+            // What is saved from now on is of the new copy.
             record.identity = None;
         }
         record
@@ -93,37 +89,24 @@ impl Records {
         // The outer copy comes first, because the bin of an inner one has moved with it.
         for out in copies.iter().rev().chain([&out]) {
             let mut moved = self.moved_to(out, &headers);
-            if moved.is_some()
+            if moved.as_ref().is_some_and(|it| it.destination != *out)
                 && let earlier = self.load(out)
                 && !earlier.is_empty()
             {
                 // Another copy was here, and will take its record and bin to wherever it is now.
                 let unused = self.unused_beside(&earlier.destination);
-                self.relocate(earlier, &unused, &mut headers);
+                self.relocate(earlier, &unused, &headers);
+                headers = self.headers();
                 // The record may be of a part of that copy, and so has just moved.
                 moved = self.moved_to(out, &headers);
             }
-            if let Some(moved) = moved {
-                self.relocate(moved, out, &mut headers);
-            } else if let Some(back) = self.returned_to(out).and_then(|it| it.load()) {
-                // Each copy has kept its bin, so only the records change places.
-                let other = self.load(out);
-                let other_time = other.saved_at();
-                if back.save_at(&other.file, back.saved_at()).is_ok() {
-                    let _ = other.save_at(&back.file, other_time);
-                }
-                headers = self.headers();
+            match moved {
+                Some(moved) if is_set_aside(&moved.file) => self.bring_back(moved, out),
+                Some(moved) => self.relocate(moved, out, &headers),
+                None => continue,
             }
+            headers = self.headers();
         }
-    }
-
-    /// Returns the record of the copy that was [away](AWAY), and is at `out` again.
-    fn returned_to(&self, out: &Path) -> Option<Header> {
-        let here = self.empty(out);
-        let away = Header::read(here.file.with_extension(AWAY))?;
-        let identity = Some(lasting_identity(&here.destination)?);
-        let is_other = Header::read(here.file).is_none_or(|it| it.identity != identity);
-        (is_other && away.identity == identity).then_some(away)
     }
 
     /// Follows those of the `copies` that are gone because they, or a folder above them, have
@@ -155,8 +138,11 @@ impl Records {
     /// Returns the version that was last delivered to `out`, without reading the whole record.
     #[must_use]
     pub fn version(&self, out: &Path) -> Option<Cid> {
-        let usual = || Header::read(self.empty(out).file);
-        self.returned_to(out).or_else(usual)?.root
+        let here = self.empty(out);
+        let (last, identity) = (Header::read(here.file), lasting_identity(&here.destination));
+        let is_other = last.as_ref().is_none_or(|it| it.identity != identity);
+        let returned = identity.filter(|_| is_other).map(|it| self.aside(&it));
+        returned.and_then(Header::read).or(last)?.root
     }
 
     /// Makes `bin` known to [`Records::prune`], although its copy may be no download.
@@ -194,15 +180,16 @@ impl Records {
     fn moved_to(&self, out: &Path, headers: &[Header]) -> Option<Record> {
         let here = self.empty(out);
         let identity = Some(lasting_identity(&here.destination)?);
-        // The bin at the path of a copy that was away may be that of its successor.
-        let same = headers
-            .iter()
-            .filter(|it| it.identity == identity && it.file.extension().is_none());
+        let same = headers.iter().filter(|it| it.identity == identity);
         if same.clone().any(|it| it.file == here.file) {
             return None;
         }
-        let gone = same.filter(|it| lasting_identity(&it.destination) != identity);
-        match gone.filter_map(Header::load).next() {
+        let gone = same.filter(|it| {
+            it.destination == here.destination || lasting_identity(&it.destination) != identity
+        });
+        // A record that was set aside for a download that failed may be outdated.
+        let gone = gone.filter_map(Header::load);
+        match gone.min_by_key(|it| is_set_aside(&it.file)) {
             None if !here.file.exists() => {
                 misfiled(&here.destination, headers).max_by_key(Record::saved_at)
             }
@@ -218,11 +205,10 @@ impl Records {
         unused
     }
 
-    /// Moves the record `old` to `out`, with its bin and the records of the copies inside it, and
-    /// reads the `headers` again.
-    fn relocate(&self, old: Record, out: &Path, headers: &mut Vec<Header>) {
+    /// Moves the record `old` to `out`, with its bin and the records of the copies inside it.
+    fn relocate(&self, old: Record, out: &Path, headers: &[Header]) {
         let old_bin = Bin::of(&old.destination);
-        for part in &*headers {
+        for part in headers.iter().filter(|it| !is_set_aside(&it.file)) {
             if let Ok(subpath) = part.destination.strip_prefix(&old.destination)
                 && subpath.parent().is_some()
                 // A new download may have taken its place.
@@ -239,16 +225,16 @@ impl Records {
         if !old_bin.move_to(&Bin::of(out)) {
             let _ = self.add_bin(&old_bin);
         }
-        *headers = self.headers();
     }
 
-    fn refile(&self, old: Record, out: &Path) {
+    pub(super) fn refile(&self, old: Record, out: &Path) {
         let (old_file, saved_at) = (old.file.clone(), old.saved_at());
         let Record {
             file, destination, ..
         } = self.empty(out);
+        let extension = old_file.extension().filter(|it| *it == BIN_ONLY);
         let new = Record {
-            file: file.with_extension(old_file.extension().unwrap_or_default()),
+            file: file.with_extension(extension.unwrap_or_default()),
             destination,
             ..old
         };
@@ -266,12 +252,16 @@ impl Records {
     fn empty(&self, out: &Path) -> Record {
         // As for the bin, `link/` stands for the copy that the link leads to.
         let destination = with_resolved_parent(Bin::of(out).copy());
-        let hash = HashKind::Blake3.digest(&path_bytes(&destination));
         Record {
-            file: self.0.join(HEXLOWER.encode(&hash[..16])),
+            file: self.file_for(&path_bytes(&destination)),
             destination,
             ..Record::default()
         }
+    }
+
+    pub(super) fn file_for(&self, key: &[u8]) -> PathBuf {
+        let hash = HashKind::Blake3.digest(key);
+        self.0.join(HEXLOWER.encode(&hash[..16]))
     }
 }
 

@@ -61,6 +61,10 @@ impl Staging {
         self.directory.join("new")
     }
 
+    pub(super) fn has_download(&self) -> bool {
+        fs::read_dir(&self.directory).is_ok_and(|mut all| all.next().is_some())
+    }
+
     /// Moves an earlier download aside before a download of `root`. Returns its path, where
     /// reusable blocks may be.
     pub(super) fn prepare(&self, store: &DiskStore, root: Cid) -> Result<PathBuf, DownloadError> {

@@ -17,7 +17,7 @@ use super::scan::matches_entry;
 use super::staging::Staging;
 use crate::displace::{Bin, JOURNAL, Journal, Operation, Step};
 use crate::error::IoContext;
-use crate::paths::{exists, is_reachable, leaves, make_parents, under};
+use crate::paths::{disk_of, exists, is_reachable, leaves, make_parents, under};
 use crate::platform::rename_new;
 use crate::{Cid, Stamp, StorageError, private};
 
@@ -53,7 +53,7 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
     // The bin of a moved copy arrives with its record.
     records.follow(copy);
     // Staging excludes updates, but needs a directory that a mistyped path lacks.
-    let _staging = bin.directory().map(|_| Staging::open(copy)).transpose()?;
+    let staging = bin.directory().map(|_| Staging::open(copy)).transpose()?;
     let Some(mut journal) = last_to_undo(bin)? else {
         return Ok(None);
     };
@@ -80,8 +80,18 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
     {
         return Err(UpdateError::Unrecorded(journal.directory));
     }
+    if let Some(subpath) = journal.steps.iter().find_map(|it| undo.on_other_disk(it)) {
+        let path = under(copy, subpath);
+        return Err(UpdateError::OtherDisk(path, journal.directory.clone()));
+    }
     undo.operation.preface = vec![Step::Final, base];
-    undo.operation.check_room(paths.iter())?;
+    let room = undo.operation.check_room(paths.iter());
+    room.map_err(
+        |full| match staging.as_ref().filter(|it| it.has_download()) {
+            Some(staging) => UpdateError::Crowded(staging.directory.clone()),
+            None => full.into(),
+        },
+    )?;
     let repositories = undo.changed_repositories().doing("read", copy)?;
     let stays = |path: &PathBuf| repository_of(path).is_some_and(|it| repositories.contains(it));
     for step in journal
@@ -91,13 +101,8 @@ pub fn undo(bin: &Bin, records: &Records) -> Result<Option<Undone>, UpdateError>
         .filter(|it| !paths_of(it).any(stays))
     {
         if let Some(subpath) = paths_of(step).next() {
-            let path = under(copy, subpath);
-            match undo.take_back(step) {
-                Err(error) if error.kind() == ErrorKind::CrossesDevices => {
-                    return Err(UpdateError::OtherDisk(path, journal.directory.clone()));
-                }
-                result => result.doing("restore", &path)?,
-            }
+            let restored = undo.take_back(step);
+            restored.doing("restore", &under(copy, subpath))?;
         }
     }
     undo.operation.finish()?;
@@ -171,6 +176,22 @@ impl Undo<'_> {
             }
         }
         Ok(false)
+    }
+
+    /// Returns the entry of `step` if no rename can take it back.
+    fn on_other_disk<'a>(&self, step: &'a Step) -> Option<&'a Path> {
+        let disk = |it: &Path| under(self.copy, it).ancestors().skip(1).find_map(disk_of);
+        match step {
+            Step::Put { path, slot, .. } => {
+                let is_taken = || match slot {
+                    Some(slot) => self.journal.find(slot).is_some(),
+                    None => self.has(path).unwrap_or(false),
+                };
+                (disk(path) != disk_of(&self.journal.directory) && is_taken()).then_some(path)
+            }
+            Step::Moved(from, to) => (disk(from) != disk(to)).then_some(from),
+            _ => None,
+        }
     }
 
     /// Returns the Git repositories of the operation in which the user has worked since. That work

@@ -16,7 +16,7 @@ use crate::support::*;
 
 impl Term {
     /// Returns a copy whose files hold their own names.
-    fn with(names: &[&str]) -> Self {
+    pub(super) fn with(names: &[&str]) -> Self {
         let mut term = Self::new();
         term.options.hidden = true;
         names.iter().for_each(|it| write(&term.sender(), it, it));
@@ -244,51 +244,6 @@ fn a_bin_is_listed_after_a_folder_above_its_copy_was_renamed() {
     let bins = term.records().prune(UNIX_EPOCH);
     let copies = Vec::from_iter(bins.iter().map(Bin::copy));
     assert_eq!(copies, [new.join("maths/course").canonicalize().unwrap()]);
-}
-
-#[test]
-fn a_copy_that_was_away_during_a_download_to_its_path_gets_what_it_has_missed() {
-    for leaves_empty_folder in [false, true] {
-        let term = Term::with(&["task", "answer"]);
-        let first = term.publish();
-        write(&term.out, "answer", "mine");
-        let [away, other] = ["disk/away", "disk/other"].map(|it| term.out.with_file_name(it));
-        fs::create_dir(away.parent().unwrap()).unwrap();
-        fs::rename(&term.out, &away).unwrap();
-        write(&term.sender(), "task", "the second");
-        write(&term.sender(), "new", "");
-        let second = term.publish();
-        if leaves_empty_folder {
-            fs::create_dir(&term.out).unwrap();
-            // An attempt that fails must not spoil the record.
-            let (mut update, _) = term.plan(second).unwrap();
-            update
-                .apply(&[], true, &mut || ControlFlow::Break(()))
-                .unwrap_err();
-            drop(update);
-            term.update(second);
-        } else {
-            term.download(second);
-        }
-        fs::rename(&term.out, &other).unwrap();
-        fs::rename(&away, &term.out).unwrap();
-        assert_eq!(term.records().version(&term.out), Some(first));
-        write(&term.sender(), "third", "");
-        let third = term.publish();
-        let added = ("third", Change::Added);
-        let missed = [
-            ("answer", Change::Kept),
-            ("new", Change::Added),
-            ("task", Change::Replaced),
-        ];
-        assert_eq!(
-            changes(&term.update(third)),
-            [&missed[..], std::slice::from_ref(&added)].concat()
-        );
-        fs::rename(&term.out, &away).unwrap();
-        fs::rename(&other, &term.out).unwrap();
-        assert_eq!(changes(&term.update(third)), [added]);
-    }
 }
 
 #[test]

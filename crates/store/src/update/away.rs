@@ -1,0 +1,60 @@
+//! The record of a copy that is *away*, as on an unplugged disk, when a download goes to its path.
+//!
+//! It is set aside under the copy's identity. With the record of its successor, a copy that returns
+//! would count the versions that it has missed as the user's edits.
+
+use std::cmp::Reverse;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::record::Record;
+use super::records::Records;
+use crate::displace::Bin;
+use crate::platform::lasting_identity;
+
+const EXTENSION: &str = "away";
+/// The maximum number of such records. Most are of copies that were deleted.
+const MAX_RECORDS: usize = 16;
+
+impl Record {
+    /// Returns whether the destination is neither the copy, nor a duplicate of it.
+    pub(super) fn is_away(&self) -> bool {
+        self.root.is_some_and(|it| !self.is_of(&it))
+            && self.identity != lasting_identity(&self.destination)
+    }
+}
+
+impl Records {
+    /// Saves `record` for the return of its copy, if possible.
+    pub(super) fn set_aside(&self, record: &Record) {
+        let Some(identity) = &record.identity else {
+            return;
+        };
+        let _ = record.save_at(&self.aside(identity), None);
+        let mut all = Vec::from_iter(self.headers().into_iter().map(|it| it.file));
+        all.retain(|it| is_set_aside(it));
+        all.sort_by_cached_key(|it| Reverse(it.metadata().and_then(|it| it.modified()).ok()));
+        for file in all.iter().skip(MAX_RECORDS) {
+            let _ = fs::remove_file(file);
+        }
+    }
+
+    /// Makes a `record` that was set aside that of `out`. No bin moves, because the one at the old
+    /// path may be the successor's.
+    pub(super) fn bring_back(&self, record: Record, out: &Path) {
+        // If both copies have had the same bin, the later changes were not made to this one.
+        if Bin::of(out).close_history(record.saved_at()).is_ok() {
+            self.set_aside(&self.load(out));
+            self.refile(record, out);
+        }
+    }
+
+    /// Returns the file in which the record of the copy with this `identity` is set aside.
+    pub(super) fn aside(&self, identity: &[u8]) -> PathBuf {
+        self.file_for(identity).with_extension(EXTENSION)
+    }
+}
+
+pub(super) fn is_set_aside(file: &Path) -> bool {
+    file.extension().is_some_and(|it| it == EXTENSION)
+}

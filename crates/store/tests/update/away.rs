@@ -1,0 +1,105 @@
+//! Copies that are away while another download goes to their path.
+
+use std::fs;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
+
+use peerglass_store::update::Change;
+
+use super::{Term, changes, text, write};
+
+impl Term {
+    /// Moves the copy out of its directory, where it would be found.
+    fn take_away(&self, name: &str) -> PathBuf {
+        let disk = self.out.with_file_name("disk");
+        fs::create_dir_all(&disk).unwrap();
+        fs::rename(&self.out, disk.join(name)).unwrap();
+        disk.join(name)
+    }
+}
+
+#[test]
+fn a_copy_that_was_away_during_a_download_to_its_path_gets_what_it_has_missed() {
+    for leaves_empty_folder in [false, true] {
+        let term = Term::with(&["task", "answer"]);
+        let first = term.publish();
+        write(&term.out, "answer", "mine");
+        let away = term.take_away("away");
+        write(&term.sender(), "task", "the second");
+        write(&term.sender(), "new", "");
+        let second = term.publish();
+        if leaves_empty_folder {
+            fs::create_dir(&term.out).unwrap();
+            // An attempt that fails must not spoil the record.
+            let (mut update, _) = term.plan(second).unwrap();
+            update
+                .apply(&[], true, &mut || ControlFlow::Break(()))
+                .unwrap_err();
+            drop(update);
+            term.update(second);
+        } else {
+            term.download(second);
+        }
+        let other = term.take_away("other");
+        fs::rename(&away, &term.out).unwrap();
+        assert_eq!(term.records().version(&term.out), Some(first));
+        write(&term.sender(), "third", "");
+        let third = term.publish();
+        let added = ("third", Change::Added);
+        let missed = [
+            ("answer", Change::Kept),
+            ("new", Change::Added),
+            ("task", Change::Replaced),
+        ];
+        assert_eq!(
+            changes(&term.update(third)),
+            [&missed[..], std::slice::from_ref(&added)].concat()
+        );
+        fs::rename(&term.out, &away).unwrap();
+        fs::rename(&other, &term.out).unwrap();
+        assert_eq!(changes(&term.update(third)), [added]);
+    }
+}
+
+#[test]
+fn each_of_several_copies_that_have_had_one_path_keeps_its_record_at_another() {
+    let mut term = Term::with(&["task"]);
+    let mut copies = Vec::new();
+    for week in ["1", "22", "333"] {
+        copies.push(term.take_away(week));
+        write(&term.sender(), "task", week);
+        term.download(term.publish());
+    }
+    let root = term.publish();
+    for copy in copies {
+        term.out = copy;
+        assert_eq!(changes(&term.update(root)), [("task", Change::Replaced)]);
+    }
+}
+
+#[test]
+fn the_update_of_a_successor_is_not_undone_on_the_copy_that_returns() {
+    let term = Term::with(&["task"]);
+    let away = term.take_away("away");
+    write(&term.sender(), "task", "the second");
+    term.download(term.publish());
+    // The times of files advance in ticks of some milliseconds.
+    std::thread::sleep(std::time::Duration::from_millis(20));
+    write(&term.sender(), "task", "the third");
+    term.update(term.publish());
+    term.take_away("successor");
+    fs::rename(away, &term.out).unwrap();
+    assert!(term.undo().is_none());
+    assert_eq!(text(&term.out, "task"), "task");
+}
+
+#[test]
+fn the_records_of_deleted_copies_do_not_accumulate() {
+    let term = Term::with(&["task"]);
+    for number in 0..20 {
+        term.take_away(&number.to_string());
+        term.download(term.publish());
+    }
+    let records = term.world.store.dir().join("download-records");
+    assert_eq!(records.read_dir().unwrap().count(), 16 + 1);
+}
