@@ -51,6 +51,31 @@ fn an_ambiguous_name_is_reported() {
 }
 
 #[test]
+fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
+    let home = Home::new();
+    home.write("course/key/a", "answer");
+    home.write("course/sheet", "sheet");
+    let mut node = home.start(&[&["node"], &ALONE[..]].concat());
+    node.err("serving");
+    let shared = home.json(&[
+        "share",
+        "--json",
+        "course",
+        "--exclude=key",
+        "--network=private",
+    ]);
+    home.run(&["store", "course"]).fine();
+    home.run(&["retrieve", "course", "-o", "copy"]).fine();
+    assert!(tree(&home.path("copy")) == tree(&home.path("course")));
+    home.run(&["retrieve", "course/key/a"]).fine();
+    assert_eq!(home.text("a"), "answer");
+    home.run(&["retrieve", field(&shared, "cid"), "-o", "share"])
+        .fine();
+    assert_eq!(tree(&home.path("share")).len(), 1);
+    node.interrupt().fine();
+}
+
+#[test]
 fn intact_files_of_a_damaged_folder_can_be_retrieved() {
     let home = Home::new();
     std::fs::create_dir_all(home.path("album/in")).unwrap();

@@ -2,13 +2,16 @@
 //!
 //! All functions block.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use peerglass_store::disk::{QuotaError, Root};
+use peerglass_store::disk::{QuotaError, Root, RootKind};
 use peerglass_store::export::{Found, look, resolve};
 use peerglass_store::update::{Bin, Mark, Records};
-use peerglass_store::{DiskStore, DownloadError, ImportOptions, Imported, ParityError, parity};
+use peerglass_store::{
+    Cid, DiskStore, DownloadError, ImportOptions, Imported, ParityError, parity, parse_cid,
+};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -222,16 +225,44 @@ fn find_root(store: &DiskStore, what: &RawPath) -> Result<(Root, PathBuf), Error
             found = Ok((all, Some(below(&path, folder))));
         }
     }
-    let (mut all, inside) = found?;
-    check_unambiguous(all.iter().map(|one| &one.root), || {
-        format!("retrieve {}", name(&path))
-    })?;
-    let one = all.swap_remove(0);
-    let inside = inside.unwrap_or_else(|| match one.within {
-        Some(within) => below(&within, &one.root.path),
+    let (all, inside) = found?;
+    let first = &all[0];
+    let inside = inside.unwrap_or_else(|| match &first.within {
+        Some(within) => below(within, &first.root.path),
         None => PathBuf::new(),
     });
-    Ok((one.root, inside))
+    let doing = || format!("retrieve {}", name(&path));
+    // The path from which a copy was stored may be shared too, without some files or as it was.
+    let is_its_copy = |it: &Root| {
+        it.kind == RootKind::Pinned
+            && it.name == first.root.name
+            && entry_of(store, it, &inside, doing).is_ok()
+    };
+    let is_by_cid = path
+        .iter()
+        .flat_map(OsStr::to_str)
+        .any(|it| parse_cid(it).is_ok());
+    let mut roots = store.roots().while_doing(doing)?;
+    roots.retain(|it| !is_by_cid && is_its_copy(it));
+    if roots.is_empty() {
+        roots.extend(all.into_iter().map(|it| it.root));
+    }
+    check_unambiguous(roots.iter(), doing)?;
+    Ok((roots.swap_remove(0), inside))
+}
+
+/// Returns the CID of the entry at the path `inside` of `root`.
+fn entry_of(
+    store: &DiskStore,
+    root: &Root,
+    inside: &Path,
+    doing: impl Fn() -> String,
+) -> Result<Cid, Error> {
+    let Some(inside) = inside.to_str() else {
+        return Err(Error::new(Code::Usage, doing(), "the name is not UTF-8"));
+    };
+    let inside = inside.replace(std::path::MAIN_SEPARATOR, "/");
+    resolve(store, &root.cid, &inside).while_doing(doing)
 }
 
 fn copy_out(
@@ -242,13 +273,7 @@ fn copy_out(
 ) -> Result<Retrieved, Error> {
     let doing = || format!("retrieve {}", name(&what.path()));
     let (root, inside) = find_root(store, what)?;
-    let cid = match inside.to_str() {
-        Some(inside) => {
-            let inside = inside.replace(std::path::MAIN_SEPARATOR, "/");
-            resolve(store, &root.cid, &inside).while_doing(doing)?
-        }
-        None => return Err(Error::new(Code::Usage, doing(), "the name is not UTF-8")),
-    };
+    let cid = entry_of(store, &root, &inside, doing)?;
     let is_directory = matches!(look(store, &cid), Ok(Found::Directory));
     // A repeated command must write a directory to the same place, not into itself.
     let ends_with_slash = out.to_string_lossy().ends_with(std::path::is_separator);

@@ -66,7 +66,8 @@ pub enum ReadError {
     /// A file has changed since it was shared.
     #[error(
         "{path} has changed since it was shared, so its block {cid} is no longer there: repeat \
-         the `share` if it was edited, or run `peerglass repair` if it is corrupt",
+         the `share` if it was edited, `unshare` the old path if the share was moved, or run \
+         `peerglass repair` if it is corrupt",
         path = path.display()
     )]
     SourceChanged {

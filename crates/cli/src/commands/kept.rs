@@ -21,8 +21,8 @@ use crate::{limits, settings};
 const MAX_NAMED: usize = 5;
 
 const MISSING: &str = "missing: it was moved or deleted, or its disk is not mounted; put it back, \
-                       or repeat `get --keep`. If it has moved, `unshare` this path, and keep the \
-                       new one with --update";
+                       or, if it is gone for good, repeat `get --keep`. If it has moved, `unshare` \
+                       this path, and keep the new one with --update";
 
 /// Runs `peerglass get --keep`.
 pub(crate) async fn hand_over(

@@ -216,9 +216,12 @@ fn a_kept_copy_inside_itself_gets_a_warning_and_no_request_for_the_outer_one() {
     ] {
         assert_eq!(keep("--update", copy).contains("goes inside"), is_inside);
     }
-    pupil.write("course/sheet", "mine");
-    keep("--overwrite", "course");
-    assert_eq!(pupil.read("course/sheet"), teacher.read("course/sheet"));
+    for _ in ["while it is kept", "after its unshare"] {
+        pupil.write("course/sheet", "mine");
+        keep("--overwrite", "course");
+        assert_eq!(pupil.read("course/sheet"), teacher.read("course/sheet"));
+        pupil.run(&["unshare", "course"]).fine();
+    }
 }
 
 #[test]

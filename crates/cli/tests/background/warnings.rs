@@ -166,3 +166,84 @@ fn share_warns_of_a_taken_name_and_of_a_git_history() {
         assert_eq!(warnings.map(|it| shared.err.contains(it)), expected);
     }
 }
+
+#[test]
+fn a_share_that_has_become_empty_gets_a_warning_and_its_files_keep_their_parity() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    let photo = teacher.file("usb/photo", 100_000);
+    share(&teacher, &["usb", "--parity"]).fine();
+    fs::rename(teacher.path("usb/photo"), teacher.path("away")).unwrap();
+    assert!(
+        share(&teacher, &["usb"])
+            .fine()
+            .err
+            .contains("is now empty")
+    );
+    teacher.run(&["clean"]).fine();
+    teacher.run(&["repair", "usb/photo"]).fine();
+    assert!(teacher.read("usb/photo") == photo);
+}
+
+#[test]
+fn a_name_with_brackets_is_not_published_past_a_pattern_that_spells_it() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for name in ["exam[1]", "exam1", "sheet"] {
+        teacher.write(&format!("course/{name}"), "1");
+    }
+    let advice = r"write 'exam\[1]'";
+    share(&teacher, &["course", "--publish", "--exclude=exam[1]"]).fails(2, &[advice]);
+    assert!(
+        share(&teacher, &["course", "--exclude=exam[1]"])
+            .fine()
+            .err
+            .contains(advice)
+    );
+    let shared = share(&teacher, &["course", "--publish", r"--exclude=exam\[1]"]).fine();
+    assert!(shared.json()["bytes"] == 1 && !shared.err.contains(advice));
+}
+
+#[test]
+fn a_folder_with_the_entries_of_a_missing_one_is_told_of_its_patterns() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    for (path, text) in [
+        ("album/photo", "1"),
+        ("album/private", "1"),
+        ("club/photo", "22"),
+        ("club/private", "22"),
+        ("diary/private", "22"),
+    ] {
+        teacher.write(path, text);
+    }
+    share(&teacher, &["album", "--exclude=private"]).fine();
+    fs::remove_dir_all(teacher.path("album")).unwrap();
+    for (folder, is_alike) in [("club", true), ("diary", false)] {
+        let said = share(&teacher, &[folder]).fine().err;
+        assert_eq!(said.contains("does not get the patterns"), is_alike);
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_undo_names_the_unfinished_update_that_has_filled_its_disk() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    let usb = pupil.path("usb");
+    let Some(_disk) = Small::mount(&usb, 256) else {
+        return test_support::skip(WHY);
+    };
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "usb/course");
+    teacher.write("course/sheet", "the second week");
+    update(&teacher, &pupil, "usb/course");
+    let staging = pupil.path("usb/.course.peerglass-update");
+    fs::create_dir(&staging).unwrap();
+    fs::write(staging.join("new"), vec![1; 1 << 20]).unwrap_err();
+    pupil
+        .run(&["undo", "usb/course"])
+        .fails(1, &[".course.peerglass-update"]);
+    fs::remove_dir_all(staging).unwrap();
+    pupil.run(&["undo", "usb/course"]).fine();
+}

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use peerglass_node::internal::NodeExt;
 use peerglass_store::parse_cid;
+use peerglass_store::update::Records;
 
 use super::keeper::Keeper;
 use crate::bins::{Undone, undo};
@@ -34,7 +35,7 @@ impl Service {
         let scope = self.scope();
         let new = blocking(move || record_of(&dir, request, scope)).await?;
         let saved = self.saved.load().await?;
-        let repeated = repeated_by(&new, &saved);
+        let repeated = repeated_by(&new, &saved, &Records::new(self.node.store().dir()));
         let had_arrived = repeated.is_some_and(|(_, old)| old.current().is_some());
         let halted = repeated.filter(|(id, _)| self.downloads.has(**id));
         let repeated = repeated.map(|(id, _)| *id);
@@ -157,14 +158,21 @@ fn record_of(dir: &DataDir, request: KeepRequest, scope: String) -> Result<Recor
     })
 }
 
-/// Returns the download that has the same origin and target as `new`. A file may have gone inside
-/// that target.
-fn repeated_by<'a>(new: &Record, saved: &'a Contents) -> Option<(&'a u64, &'a Record)> {
+/// Returns the download that has the same origin as `new`, and is at or inside its target.
+fn repeated_by<'a>(
+    new: &Record,
+    saved: &'a Contents,
+    records: &Records,
+) -> Option<(&'a u64, &'a Record)> {
     let at = |target: PathBuf| {
         let mut all = saved.downloads.iter();
         all.find(|(_, old)| old.origin == new.origin && is_same_path(&target, &old.target()))
     };
-    let inside = || at(new.target().join(new.request.file_name.as_ref()?.path()));
+    let inside = || {
+        let inner = new.target().join(new.request.file_name.as_ref()?.path());
+        // A target that is a download itself is meant, and not a copy inside it.
+        (!inner.is_dir() || !records.has(&new.target())).then(|| at(inner))?
+    };
     at(new.target()).or_else(inside)
 }
 

@@ -105,7 +105,7 @@ impl Running {
         let record = record.as_ref().unwrap_or(saved);
         let displaced = Bin::of(&record.target()).displaced_since(Mark::default());
         // Nothing can be undone on a copy that is missing.
-        let displaced = displaced.filter(|_| record.target().exists());
+        let displaced = displaced.filter(|_| record.target().exists() && !record.is_missing());
         let kept = Kept {
             bin: displaced.map(|it| it.directory.display().to_string()),
             ..record.describe()

@@ -32,9 +32,7 @@ pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: boo
 pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item = Sampled> {
     let all = sampled_folders(saved).into_iter().rev();
     all.filter(move |it| {
-        it.path != folder
-            && it.has_sample_in(folder)
-            && it.excluded(saved).any(|at| folder.join(at).exists())
+        it.path != folder && it.has_sample_in(folder) && it.has_excluded_in(folder, saved)
     })
 }
 
@@ -74,14 +72,9 @@ impl CopyFinder {
                 let original = &self.folders[*number];
                 let copy = entry.ancestors().nth(subpath.components().count())?;
                 let mut samples = original.samples.iter();
-                let has_all_names = || {
-                    original
-                        .significant()
-                        .iter()
-                        .all(|it| copy.join(&it.0).exists())
-                };
                 let is_evidence = |it: &Sample| {
-                    has_sample(copy, it) && (it.0 != *subpath || !has_moved() || has_all_names())
+                    has_sample(copy, it)
+                        && (it.0 != *subpath || !has_moved() || original.has_names_in(copy))
                 };
                 (entry.ends_with(subpath) && samples.any(is_evidence))
                     .then_some((&*original.path, copy))
@@ -101,6 +94,16 @@ pub(super) struct Sampled {
 impl Sampled {
     fn has_sample_in(&self, copy: &Path) -> bool {
         self.samples.iter().any(|it| has_sample(copy, it))
+    }
+
+    fn has_names_in(&self, copy: &Path) -> bool {
+        self.significant()
+            .iter()
+            .all(|it| copy.join(&it.0).exists())
+    }
+
+    fn has_excluded_in(&self, copy: &Path, saved: &Contents) -> bool {
+        self.excluded(saved).any(|it| copy.join(it).exists())
     }
 
     /// Returns whether the folder has lost its samples.
@@ -164,14 +167,22 @@ fn has_moved_down(folder: &Path, original: &Sampled, saved: &Contents) -> bool {
         && entries.any(|entry| saved.remembered().any(|(_, it)| *it == entry))
 }
 
-/// Returns the last folder with exclusions that had the name of `folder` and is gone, and its
-/// patterns. It may be the original, with every sample changed.
+/// Returns the last folder with exclusions that is gone and had the name of `folder`, or the names of
+/// its entries, and its patterns. It may be the original, with every time changed.
 pub(super) fn missing_namesake<'a>(
     folder: &Path,
     saved: &'a Contents,
 ) -> Option<(PathBuf, &'a [String])> {
+    let has_its_entries = |old: &Path| {
+        let sampled = sampled_folders(saved).into_iter().find(|it| it.path == old);
+        sampled.is_some_and(|it| it.has_names_in(folder) && it.has_excluded_in(folder, saved))
+    };
     let mut all = saved.excludes.iter().map(|(old, it)| (old.path(), &it[..]));
-    all.rfind(|(old, it)| old.file_name() == folder.file_name() && !it.is_empty() && !old.exists())
+    all.rfind(|(old, patterns)| {
+        !patterns.is_empty()
+            && !old.exists()
+            && (old.file_name() == folder.file_name() || has_its_entries(old))
+    })
 }
 
 /// Returns the modification time in microseconds, because NTFS has no nanoseconds, and the size of a

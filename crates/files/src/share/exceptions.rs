@@ -8,7 +8,7 @@ use peerglass_core::internal::escape::word;
 use super::excludes::{INCLUDE_ALL, merge};
 use super::walk::find_entry;
 use crate::error::Error;
-use crate::patterns::{excluder, is_exact, is_negation, literal};
+use crate::patterns::{excluder, is_anchored, is_exact, is_negation, literal};
 use crate::report::Reporter;
 use crate::text::name;
 
@@ -92,8 +92,9 @@ fn advice(blocked: &[Blocked<'_>], top: &Path, earlier: &[String]) -> Result<Str
     };
     let lift = |it: &Blocked<'_>| {
         let lift = format!("!{}", literal(it.entry.strip_prefix(top).ok()?));
-        // A wildcard may also match what the user has excluded on purpose.
-        (is_exact(it.exception) && is_exact(&lift)).then_some(lift)
+        // A wildcard or a bare name may also match what the user has excluded on purpose.
+        let rule = &it.exception[1..];
+        (is_exact(rule) && is_anchored(rule) && is_exact(&lift)).then_some(lift)
     };
     let lifts = Vec::from_iter(blocked.iter().filter_map(lift));
     let how = match lifts.len() == blocked.len() {

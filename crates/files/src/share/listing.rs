@@ -68,6 +68,9 @@ pub(crate) struct Listing {
     /// Why the patterns could not be saved.
     #[serde(default)]
     pub(super) unsaved: Option<String>,
+    /// Whether it has no data, unlike an earlier share of its path.
+    #[serde(default)]
+    pub(super) is_emptied: bool,
 }
 
 impl Decisions {
@@ -119,7 +122,7 @@ impl Decisions {
             excluded: Vec::from_iter(self.remembered().iter().map(|it| shown(it))),
             repositories: self.repositories,
             elsewhere,
-            unsaved: None,
+            ..Listing::default()
         }
     }
 }

@@ -3,6 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
+use peerglass_core::internal::escape::word;
+
 use super::excludes::NAMED;
 use super::walk::find_entry;
 use crate::error::{Code, Error};
@@ -34,7 +36,15 @@ pub(super) fn check(
     let is_public = options.publish || options.findable || options.listed;
     for pattern in given.iter().filter(|it| !is_negation(it) || has_lines(it)) {
         let is_known = known.contains(pattern);
-        if (!is_known || is_suspect(pattern)) && !matches_any(paths, pattern)? {
+        if let Some(escaped) = meant_literally(paths, pattern, given)? {
+            let why = format!("brackets stand for one character: write {}", word(escaped));
+            let doing = format!("exclude the name {pattern:?}");
+            let error = Error::new(Code::Usage, doing, why);
+            match is_public && !is_known {
+                true => return Err(error),
+                false => reporter.warn(error),
+            }
+        } else if (!is_known || is_suspect(pattern)) && !matches_any(paths, pattern)? {
             // What a known pattern excluded may have been deleted since.
             let is_mistake = has_lines(pattern) || !is_known && is_anchored(pattern);
             // Other peers could fetch the share before the user has read a warning.
@@ -82,6 +92,25 @@ fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
         }
     }
     Ok(false)
+}
+
+/// Returns `pattern` with escaped brackets if that matches an entry that the patterns `given` share.
+fn meant_literally(
+    paths: &[&Path],
+    pattern: &str,
+    given: &[String],
+) -> Result<Option<String>, Error> {
+    let escaped = pattern.replace('[', r"\[");
+    for path in paths
+        .iter()
+        .filter(|_| escaped != pattern && !pattern.contains('\\'))
+    {
+        let matches = excluder(path, std::slice::from_ref(&escaped))?;
+        if find_entry(path, excluder(path, given)?, matches)?.is_some() {
+            return Ok(Some(escaped));
+        }
+    }
+    Ok(None)
 }
 
 /// Says that `pattern` matches nothing, in an error if it `is_refused`.

@@ -31,6 +31,7 @@ use self::listing::{Decisions, Omitted};
 use self::outcome::{Protected, Share};
 use crate::error::{Error, While};
 use crate::offer::Offer;
+use crate::output_paths::is_same_path;
 use crate::report::{Reporter, Stage};
 use crate::requests::ShareRequest;
 use crate::saved::HandedShare;
@@ -102,9 +103,12 @@ pub(crate) async fn import_share(
         left_out(|why| why == Why::Hidden),
     ]
     .concat();
+    let had_data = |it: &Root| it.size > 0 && is_same_path(&it.path, &top);
+    let is_emptied = shared.imported.bytes == 0 && before.iter().any(had_data);
     let held = withdraw(service, shared.ticket.cid, &top, private, before).await?;
     let mut share = Share::of(&top, &shared, node.store()).while_doing(sharing)?;
     let mut listing = decisions.into_listing(&top, &held);
+    listing.is_emptied = is_emptied;
     if let Err(why) = saved {
         match has_patterns && top.is_dir() {
             true => listing.unsaved = Some(why.to_string()),

@@ -323,33 +323,32 @@ impl Plan {
     fn report(&self, share: &mut Share, planned: &Planned, reporter: &Reporter) {
         let request = &planned.request;
         (planned.escapes).warn(&planned.path, &share.left_out, reporter);
-        let has_excluded = share
-            .listing
-            .as_ref()
-            .is_some_and(|it| !it.excluded.is_empty());
-        if let Some(listing) = share
+        let listing = share
             .listing
             .take()
-            .filter(|_| request.path.path().is_dir())
-        {
+            .filter(|_| request.path.path().is_dir());
+        let has_excluded = listing.as_ref().is_some_and(|it| !it.excluded.is_empty());
+        let is_emptied = listing.as_ref().is_some_and(|it| it.is_emptied);
+        if let Some(listing) = listing {
             listing.report(&share.path, request.has_patterns(), reporter);
         }
         let path = one_line(&share.path);
+        let differs = std::mem::take(&mut share.differs_from_published);
         if has_excluded && share.bytes == 0 {
             reporter.warn(format_args!(
                 "the patterns leave no data to share in {path}: --exclude '!*' drops them all, so \
                  repeat after it the patterns that you still need"
             ));
+        } else if is_emptied || differs && share.bytes == 0 {
+            reporter.warn(format_args!(
+                "{path} is now empty: if its disk is not mounted, mount it and repeat the command"
+            ));
         }
-        match std::mem::take(&mut share.differs_from_published) {
-            true if !self.publishes() => reporter.warn(format_args!(
+        if differs && !self.publishes() {
+            reporter.warn(format_args!(
                 "{path} differs from its published version, which followers may no longer be able \
                  to fetch: add --publish to give them this one"
-            )),
-            true if share.bytes == 0 => reporter.warn(format_args!(
-                "{path} is now empty: if its disk is not mounted, mount it and publish again"
-            )),
-            _ => {}
+            ));
         }
     }
 

@@ -90,7 +90,11 @@ impl DiskStore {
         outdated.sort_by_key(|known| std::cmp::Reverse(known.when));
         let mut ops = Vec::new();
         for known in outdated {
-            if self.inherit_parity(&known.cid, &root.cid, progress).is_ok() {
+            // The path may be the mount point of a disk that is away.
+            let is_emptied = root.size == 0 && known.size > 0;
+            if !(is_emptied && self.inner.index.parity_of(&known.cid)?.is_some())
+                && self.inherit_parity(&known.cid, &root.cid, progress).is_ok()
+            {
                 ops.push(Op::RemoveRoot(known));
             }
         }
