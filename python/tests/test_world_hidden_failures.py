@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
 import threading
 import traceback
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -543,3 +544,121 @@ def test_an_injected_crash_may_interrupt_the_clean_up_before_any_except() -> Non
                 await asyncio.sleep(0.01)
 
     assert not (found := World.hunt(running(work), runs=12, kinds="crash", max_outage=1)), found
+
+
+def submitted(work: Work = write) -> Any:
+    coroutine: Any = work()
+    return asyncio.run_coroutine_threadsafe(coroutine, asyncio.get_running_loop())
+
+
+@pytest.mark.parametrize("keep", [id, [].append, asyncio.wrap_future])
+def test_a_concurrent_future_that_is_never_read_hides_no_assertion(keep: Any) -> None:
+    test = handling(lambda _: keep(submitted()) is None)
+    with pytest.raises(AssertionError, match="planted"), World() as world:
+        world.run(test(world))
+    assert "planted" in str(World.hunt(test, **NO_FAULTS).broken)
+
+
+@pytest.mark.filterwarnings("ignore:the test uses a real thread")
+def test_a_program_may_read_an_assertion_from_a_concurrent_future() -> None:
+    async def test() -> None:
+        submitted(refuse)
+        submitted().add_done_callback(lambda it: it.exception())
+        first, second = submitted(), submitted()
+        with pytest.raises(TimeoutError):
+            first.result(0)
+        with pytest.raises(AssertionError, match="planted"):
+            await asyncio.wrap_future(submitted())
+        with pytest.raises(AssertionError, match="planted"):
+            first.result()
+        assert "planted" in str(second.exception())
+        assert "planted" in str(await asyncio.to_thread(submitted().exception))
+
+    with World() as world:
+        world.run(test(), timeout=None)
+
+
+def prefetching(after_restart: Callable[[Any], Awaitable[object]]) -> Callable[[World], None]:
+    def test(world: World) -> None:
+        async def work() -> None:
+            starts.append(world.now)
+            task = asyncio.create_task(refuse())
+            await asyncio.sleep(4)
+            await (after_restart(task) if starts[1:] else catches(lambda: task, ValueError))
+            await asyncio.Event().wait()
+
+        starts: list[float] = []
+        running(work)(world)
+
+    return test
+
+
+def test_a_restarted_application_gets_the_time_to_reach_its_except() -> None:
+    test = prefetching(lambda task: catches(lambda: task, ValueError))
+    assert not (found := World.hunt(test, runs=30, kinds="crash")), found
+
+
+async def catches_and_fails(task: Any) -> None:
+    kept = asyncio.create_task(gives_up())
+    await catches(lambda: task, ValueError)
+    await asyncio.sleep(999, kept)
+
+
+@pytest.mark.parametrize(
+    ("after_restart", "text"),
+    [
+        (lambda _: asyncio.sleep(0), "still running"),
+        (lambda task: task, "the replica is down"),
+        (catches_and_fails, "planted"),
+    ],
+)
+def test_that_time_excuses_no_fault_of_the_recovery(after_restart: Any, text: str) -> None:
+    assert text in str(World.hunt(prefetching(after_restart), runs=30, kinds="crash").broken)
+
+
+async def forgets_await() -> None:
+    write()  # pyright: ignore[reportUnusedCoroutine]
+
+
+async def schedules_a_coroutine() -> None:
+    asyncio.get_running_loop().call_later(1, write)
+
+
+async def cancels_before_the_start() -> None:
+    task = asyncio.create_task(asyncio.wait_for(write(), 5))
+    task.cancel()
+    await asyncio.wait([task])
+
+
+@pytest.mark.filterwarnings("ignore:coroutine 'write' was never awaited")
+@pytest.mark.parametrize("work", [forgets_await, schedules_a_coroutine, cancels_before_the_start])
+def test_a_discarded_coroutine_is_a_gap(work: Work) -> None:
+    found, is_wrong = World.hunt(running(work), **NO_FAULTS), work is not cancels_before_the_start
+    assert bool(found) == ("`write` was called but never awaited" in str(found)) == is_wrong
+
+
+@pytest.mark.parametrize("freed_by", ["application", "collector", "crash"])
+def test_a_finalizers_assertion_is_a_gap(freed_by: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    class Order:
+        def __del__(self) -> None:
+            assert not "planted"
+
+    async def work() -> None:
+        orders: list[object] = [Order()]
+        if freed_by == "collector":
+            orders.append(orders)
+        elif freed_by == "crash":
+            asyncio.get_running_loop().call_later(9, id, orders)
+        del orders
+        gc.collect(1)
+
+    def test(world: World) -> None:
+        running(work)(world)
+        world.crash("bob")
+
+    reports: list[object] = []
+    monkeypatch.setattr("sys.unraisablehook", lambda it: reports.append(it.exc_type))
+    found, is_gap = World.hunt(test, **NO_FAULTS), freed_by == "application"
+    gc.collect()
+    assert bool(found) == ("a finalizer raises AssertionError" in str(found)) == is_gap
+    assert AssertionError in reports

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import dis
 import gc
 import inspect
+import itertools
 import sys
 import traceback
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
+from types import FrameType
 from typing import TYPE_CHECKING, Any
 
-from peerglass._world.frames import is_assertion
+from peerglass._world.failures import mistakes_in
+from peerglass._world.frames import is_assertion, signature
 from peerglass._world.loop import _Loop
 from peerglass._world.patches import Patch, patched
 
@@ -25,6 +29,8 @@ _CONDITION_NOT_AWAITED = (
     "the condition of `assert_eventually` never awaited `{}`, and a coroutine is always true: "
     "make the condition an `async def` that awaits each call"
 )
+_DISCARDED = "`{}` was called but never awaited: await it, or pass it to `asyncio.create_task`"
+_IGNORED = "a finalizer raises {}, which Python ignores: correct it, or check that in the test"
 _HOOK = "_warn_unawaited_coroutine"
 """The function of `warnings` to which Python passes a coroutine that it frees before its start."""
 
@@ -61,6 +67,43 @@ def awaiting_assertions() -> Iterator[None]:
         yield
     if "assert_eventually" in dropped:
         raise AssertionError(NOT_AWAITED)
+
+
+@contextmanager
+def noting_ignored(world: World) -> Iterator[None]:
+    """Notes a gap for a discarded coroutine and for a mistake in a finalizer, such as `__del__`."""
+    gaps, report, phases = world._runner.loop.failures.gaps, sys.unraisablehook, ["stop"]
+
+    def note_phase(phase: str, _: object) -> None:
+        phases[0] = phase
+
+    def note_coroutine(coroutine: Any) -> None:
+        stack = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
+        dropper = next((it for it in stack if it.f_globals is not globals()), None)
+        if dropper and _is_discarding_result(dropper):
+            gaps.add(_DISCARDED.format(coroutine.__qualname__))
+
+    def note_and_report(raised: Any) -> None:
+        # The garbage collector has no seed, and `kill -9` runs no finalizer.
+        if raised.exc_value and phases == ["stop"] and not world._runner.killed:
+            gaps.update(_IGNORED.format(signature(it)) for it in mistakes_in(raised.exc_value))
+        report(raised)
+
+    hook = Patch(sys, "unraisablehook", report, note_and_report)
+    gc.callbacks.append(note_phase)
+    try:
+        with _noting_unawaited(note_coroutine), patched([hook]):
+            yield
+    finally:
+        gc.callbacks.remove(note_phase)
+
+
+def _is_discarding_result(frame: FrameType) -> bool:
+    """Tells a call without `await` from a cancellation or a crash, which also drop coroutines."""
+    return any(
+        it.offset == frame.f_lasti and it.opname == "POP_TOP" and before.opname.startswith("CALL")
+        for before, it in itertools.pairwise(dis.get_instructions(frame.f_code))
+    )
 
 
 def awaiting_conditions() -> AbstractContextManager[None]:

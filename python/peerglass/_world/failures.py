@@ -55,6 +55,8 @@ class Failures:
         """The exception that has failed the test for that reason."""
         self.gaps: set[str] = set()
         """Why the test may have passed without checking anything."""
+        self.overtime = 0.0
+        """The most seconds by which a hunt's faults may have set an application back."""
 
     def fail(self, error: BaseException, process: Process) -> None:
         """Fails the test with an exception that is raised now."""
@@ -132,6 +134,14 @@ class Failures:
         found = [it for it in found if _origin(it) or not is_operational(it._exception)]
         self._is_search_needed = bool(found)
         return sorted(found, key=lambda it: (_origin(it) or (-1,))[0])
+
+    def may_be_retrieved_late(self, future: Any) -> bool:
+        """Returns whether faults may have kept a running application from retrieving it."""
+        origin = _origin(future)
+        if not self.overtime or not is_unretrieved(future) or not origin:
+            return False
+        running = (process for _, process in self._loop.tasks() if process is not self._loop.test)
+        return origin.process in running and not _is_excused(future._exception, origin)
 
     def _fail_unretrieved(self, origin: _Origin, error: BaseException) -> None:
         self._fail(error, f"never retrieved, in {origin.process}", origin.time)

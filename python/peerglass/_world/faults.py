@@ -116,8 +116,11 @@ class Injector:
                 self._try(fault, _in_words(point, step))
 
     def _try(self, fault: Fault, where: str) -> None:
-        if self._is_possible(fault) and not self._loop.is_ending:
-            self.injected.append(Injected(fault, self._loop.time(), where))
+        # The end of the test removes the hooks. A crash in overtime would excuse an exception.
+        if self._is_possible(fault) and self._loop.after_time:
+            now, failures = self._loop.time(), self._loop.failures
+            self.injected.append(Injected(fault, now, where))
+            failures.overtime = max(failures.overtime, now + fault.lasting)
             self._inject(fault)
 
     def _is_possible(self, fault: Fault) -> bool:

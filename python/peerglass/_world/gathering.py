@@ -2,20 +2,24 @@
 
 `gather` retrieves the exceptions of all its futures. It raises the first and discards the others,
 or with `return_exceptions` puts them in a list that many programs ignore. In a world, a mistake
-stays unretrieved until the program can have seen it.
+stays unretrieved until the program can have seen it. The same holds for one that
+`run_coroutine_threadsafe` copies into a concurrent future, which never reports it.
 """
 
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import sys
 from collections.abc import Callable
+from types import FrameType
 from typing import Any
 
 from peerglass._world.failures import is_unretrieved, mistakes_in
 from peerglass._world.unwinding import gather_of
 
 _GatheringFuture: Any = vars(asyncio.tasks)["_GatheringFuture"]
+_SUBMIT = asyncio.run_coroutine_threadsafe.__code__
 
 
 class Gatherable(asyncio.Future[Any]):
@@ -23,9 +27,12 @@ class Gatherable(asyncio.Future[Any]):
 
     def exception(self) -> BaseException | None:
         error, caller = self._exception, sys._getframe(1)
-        is_by_asyncio = caller.f_globals.get("__name__") == "asyncio.tasks"
+        is_by_asyncio = caller.f_globals.get("__name__") in ("asyncio.tasks", "asyncio.futures")
         if error is None or not is_by_asyncio or not mistakes_in(error):
             return super().exception()
+        if isinstance(copy := caller.f_locals.get("concurrent"), _Submitted):
+            copy.source = self
+            return error
         gather: Any = caller.f_locals.get("outer")
         # The loop does not create this future, so it cannot choose the class.
         if type(gather) is _GatheringFuture:
@@ -73,6 +80,28 @@ class _Results(list[Any]):
     count = _retrieving(list.count)
     index = _retrieving(list.index)
     pop = _retrieving(list.pop)
+
+
+def watch_submission(caller: FrameType) -> None:
+    """Replaces the class of the future that `caller` returns, if it submits a coroutine."""
+    if caller.f_code is _SUBMIT:
+        caller.f_locals["future"].__class__ = _Submitted
+
+
+class _Submitted(concurrent.futures.Future[Any]):
+    """What `run_coroutine_threadsafe` returns. Reading it retrieves its task's exception."""
+
+    source: asyncio.Future[Any] | None = None
+
+    def result(self, timeout: float | None = None) -> Any:
+        self.exception(timeout)
+        return super().result()
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        error = super().exception(timeout)
+        if self.source:
+            self.source.exception()
+        return error
 
 
 def _earlier_exception(gather: Any) -> BaseException | None:

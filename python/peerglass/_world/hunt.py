@@ -27,7 +27,13 @@ from peerglass._native import PeerglassError
 from peerglass._scenario import unused_seed
 from peerglass._search import Request
 from peerglass._search.result import Result
-from peerglass._world.checks import UNFINISHED, awaiting_assertions, finish, is_asserting
+from peerglass._world.checks import (
+    UNFINISHED,
+    awaiting_assertions,
+    finish,
+    is_asserting,
+    noting_ignored,
+)
 from peerglass._world.faults import PARTITIONS, Fault, Injector, Line, Point
 from peerglass._world.found import Outcome, Plan
 from peerglass._world.frames import Signature
@@ -220,7 +226,7 @@ class Search:
                 world._runner.inputs.cover(getattr(self.test, "__globals__", {}))
                 # A crash may drop a coroutine that was about to be awaited.
                 awaiting = nullcontext() if plan.faults else awaiting_assertions()
-                with world._runner.inputs.simulated(), awaiting:
+                with world._runner.inputs.simulated(), awaiting, noting_ignored(world):
                     finish(world, self.test(world))
                 # After a fault, a task that monitors the peers may well be waiting.
                 if is_asserting(world, in_helpers=not plan.faults):

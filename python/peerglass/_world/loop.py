@@ -23,7 +23,7 @@ from typing import Any, cast
 from peerglass import _native
 from peerglass._world.failures import Failures, is_operational, mistakes_in
 from peerglass._world.frames import note_if_deliberate
-from peerglass._world.gathering import Gatherable
+from peerglass._world.gathering import Gatherable, watch_submission
 from peerglass._world.process import Process
 from peerglass._world.resources import Resources
 
@@ -244,6 +244,8 @@ class _Loop(asyncio.SelectorEventLoop):
     ) -> asyncio.Handle:
         if threading.get_ident() != self._thread:
             super().call_soon_threadsafe(self.on_escape, "thread", context=self._own_context)
+        else:  # A real thread may read its future only after the world has ended.
+            watch_submission(sys._getframe(1))
         return self._admit(super().call_soon_threadsafe(callback, *args, context=context))
 
     def call_at(

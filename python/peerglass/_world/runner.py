@@ -17,7 +17,7 @@ from peerglass import _native
 from peerglass._native import PeerglassError
 from peerglass._search.result import add_note
 from peerglass._world.checks import awaiting_conditions
-from peerglass._world.failures import is_unretrieved
+from peerglass._world.failures import is_unretrieved, mistakes_in
 from peerglass._world.frames import is_users, place
 from peerglass._world.inputs import Inputs, outside
 from peerglass._world.loop import _Loop
@@ -29,6 +29,14 @@ T = TypeVar("T")
 
 _LAST_TURNS = 100
 """The most turns that the loop gets after the test, for exceptions that are on their way."""
+
+_OVERTIME_STEPS = 100
+"""How often the overtime checks whether it can end."""
+
+_STILL_RUNNING = (
+    "the application was still running {:.3f} s after the end of the test: if it retrieves the "
+    "exception later, let the test wait for that"
+)
 
 _CLEAN_UP_SECONDS = 3600
 """A clean-up is cancelled after this simulated time. It may wait for a task that has ended."""
@@ -61,7 +69,7 @@ class Runner:
         self._runner.get_loop()
         self.inputs = Inputs(self.loop, seed, is_isolated, date)
         self.loop.on_escape = self.inputs.report_escape
-        self._killed: list[Process] = []
+        self.killed: list[Process] = []
         self._resources: defaultdict[str, Resources] = defaultdict(Resources)
         self._has_failed = False
         self._overdue = 0
@@ -75,7 +83,7 @@ class Runner:
         return process
 
     def kill(self, process: Process) -> None:
-        self._killed.append(process)
+        self.killed.append(process)
         self.loop.kill(process)
 
     def run(self, test: Awaitable[T], timeout: float | None) -> T:
@@ -103,11 +111,13 @@ class Runner:
         failures = self.loop.failures
         if suspects := failures.unretrieved():
             self._run(self._settle())
+        if error is None and any(map(failures.may_be_retrieved_late, suspects)):
+            suspects = self._run(self._overtime(suspects))
         for future in filter(is_unretrieved, suspects):
             why = {"message": "exception was never retrieved", "exception": future.exception()}
             self.loop.call_exception_handler({**why, "future": future})
         failures.fail_if_lost()
-        killed = [(task, process) for process in self._killed for task in process.killed_tasks]
+        killed = [(task, process) for process in self.killed for task in process.killed_tasks]
         failures.fail_if_unwinding(dict([*killed, *self.loop.tasks()]))
         if not failures.first.done():
             return
@@ -152,7 +162,7 @@ class Runner:
                 stuck = [_described(*it) for it in self._users_tasks()]
                 keep_for_ever(self.loop.tasks())
         with _outer_loop_suspended():
-            retire(self._killed)
+            retire(self.killed)
         return stuck
 
     def _cancel_again(self, start: float) -> None:
@@ -216,6 +226,20 @@ class Runner:
             if self.loop.is_idle():
                 break
             await asyncio.sleep(0)
+
+    async def _overtime(self, suspects: list[Any]) -> list[Any]:
+        """Gives applications the time that faults have cost them, and returns the new suspects."""
+        failures, end = self.loop.failures, self.loop.time()
+        for _ in range(_OVERTIME_STEPS):
+            if failures.first.done() or not any(map(failures.may_be_retrieved_late, suspects)):
+                break
+            await asyncio.sleep(failures.overtime / _OVERTIME_STEPS)
+        for late in filter(failures.may_be_retrieved_late, suspects):
+            add_note(late._exception, _STILL_RUNNING.format(self.loop.time() - end))
+        await self._settle()
+        # An exception from the overtime has had no time to be retrieved.
+        unretrieved: list[Any] = failures.unretrieved()
+        return [it for it in unretrieved if it in suspects or mistakes_in(it._exception)]
 
 
 async def _host(loop: _Loop, application: Callable[[T], Awaitable[object]], peer: T) -> None:
