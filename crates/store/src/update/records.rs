@@ -52,8 +52,8 @@ impl Records {
         read.unwrap_or_else(|| self.empty(out))
     }
 
-    /// As [`Records::load`], for a command that changes `out`. A copy may have been moved there, and
-    /// the earlier one may be [away](super::away).
+    /// As [`Records::load`], for a command that changes `out`. A copy may have been moved there,
+    /// and the earlier one may be [away](super::away).
     #[must_use]
     pub fn claim(&self, out: &Path) -> Record {
         self.follow(out);
@@ -61,7 +61,8 @@ impl Records {
         let mut record = self.load(out);
         if record.is_away() {
             self.set_aside(&record);
-            // What is saved from now on is of the new copy.
+            // What is saved or undone from now on is of the new copy.
+            let _ = Bin::of(out).close_history(None);
             record.identity = None;
         }
         record

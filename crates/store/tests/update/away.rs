@@ -3,6 +3,7 @@
 use std::fs;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
+use std::time::UNIX_EPOCH;
 
 use peerglass_store::update::Change;
 
@@ -15,6 +16,10 @@ impl Term {
         fs::create_dir_all(&disk).unwrap();
         fs::rename(&self.out, disk.join(name)).unwrap();
         disk.join(name)
+    }
+
+    fn records_directory(&self) -> PathBuf {
+        self.world.store.dir().join("download-records")
     }
 }
 
@@ -83,8 +88,11 @@ fn the_update_of_a_successor_is_not_undone_on_the_copy_that_returns() {
     let away = term.take_away("away");
     write(&term.sender(), "task", "the second");
     term.download(term.publish());
-    // The times of files advance in ticks of some milliseconds.
-    std::thread::sleep(std::time::Duration::from_millis(20));
+    // The next steps may fall into the same tick of the clock.
+    for record in term.records_directory().read_dir().unwrap() {
+        let record = fs::File::open(record.unwrap().path()).unwrap();
+        record.set_modified(UNIX_EPOCH).unwrap();
+    }
     write(&term.sender(), "task", "the third");
     term.update(term.publish());
     term.take_away("successor");
@@ -94,12 +102,28 @@ fn the_update_of_a_successor_is_not_undone_on_the_copy_that_returns() {
 }
 
 #[test]
+fn the_update_of_a_copy_is_not_undone_on_its_successor() {
+    let term = Term::with(&["task"]);
+    write(&term.sender(), "task", "the second");
+    let second = term.publish();
+    term.update(second);
+    let first = term.take_away("first");
+    fs::create_dir(&term.out).unwrap();
+    term.update(second);
+    let successor = term.take_away("successor");
+    fs::rename(first, &term.out).unwrap();
+    term.update(second);
+    term.take_away("first");
+    fs::rename(successor, &term.out).unwrap();
+    assert!(term.undo().is_none());
+}
+
+#[test]
 fn the_records_of_deleted_copies_do_not_accumulate() {
     let term = Term::with(&["task"]);
     for number in 0..20 {
         term.take_away(&number.to_string());
         term.download(term.publish());
     }
-    let records = term.world.store.dir().join("download-records");
-    assert_eq!(records.read_dir().unwrap().count(), 16 + 1);
+    assert_eq!(term.records_directory().read_dir().unwrap().count(), 16 + 1);
 }
