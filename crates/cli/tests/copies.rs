@@ -72,7 +72,22 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
     home.run(&["retrieve", field(&shared, "cid"), "-o", "share"])
         .fine();
     assert_eq!(tree(&home.path("share")).len(), 1);
+    home.run(&["retrieve", "./course", "-o", "by path"]).fine();
+    assert_eq!(tree(&home.path("by path")).len(), 1);
     node.interrupt().fine();
+}
+
+#[test]
+fn a_path_leads_into_its_stored_folder_and_only_otherwise_to_a_copy_of_its_last_name() {
+    let home = Home::new();
+    home.write("photos/forum", "right");
+    home.write("other/forum", "wrong");
+    home.run(&["store", "photos", "other/forum"]).fine();
+    home.write("photos/later", "later");
+    home.run(&["store", "photos/later"]).fine();
+    for (path, text) in [("photos/forum", "right"), ("photos/later", "later")] {
+        assert_eq!(home.out(&["retrieve", path, "-o", "-"]).trim(), text);
+    }
 }
 
 #[test]

@@ -151,6 +151,17 @@ fn sharing_again_names_a_corrupt_file_and_keeps_it_repairable() {
 }
 
 #[test]
+fn naming_another_file_of_the_same_name_reverts_no_edit() {
+    let home = Home::new();
+    home.write("shared/notes", "old");
+    home.write("other/notes", "other");
+    share(&home, &["--parity", "shared/notes"], 2);
+    home.write("shared/notes", "edited");
+    home.run(&["repair", "other/notes", "--timeout=1"]).fine();
+    assert_eq!(home.text("shared/notes"), "edited");
+}
+
+#[test]
 fn damaged_parity_is_rebuilt_or_repair_fails_with_the_reason() {
     let home = Home::new();
     std::fs::create_dir(home.path("trip")).unwrap();

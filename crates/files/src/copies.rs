@@ -2,8 +2,7 @@
 //!
 //! All functions block.
 
-use std::ffi::OsStr;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::time::SystemTime;
 
 use peerglass_store::disk::{QuotaError, Root, RootKind};
@@ -86,8 +85,18 @@ pub(crate) fn retrieve(
     out: &Path,
     overwrite: bool,
 ) -> Result<Retrieved, Error> {
-    let request = Request::Retrieve(locate(what), RawPath::absolute(out), overwrite);
-    let retrieved: Retrieved = dispatch(dir, &request)?;
+    let ask = |what| {
+        dispatch(
+            dir,
+            &Request::Retrieve(what, RawPath::absolute(out), overwrite),
+        )
+    };
+    // The name of a copy comes first, although a share may be at that path.
+    let by_name = copy_named(what).map(|_| ask(RawPath::of(what)));
+    let retrieved: Retrieved = match by_name {
+        Some(Err(why)) if why.code() == Code::NotFound => ask(locate(what))?,
+        answer => answer.unwrap_or_else(|| ask(locate(what)))?,
+    };
     if let Some(bin) = &retrieved.bin {
         dir.reporter
             .info(notice("the files", bin.as_ref(), retrieved.path.as_ref()));
@@ -208,9 +217,33 @@ fn copy_in(
     })
 }
 
-/// Returns the root that `what` names or lies in, and the path inside that root.
+/// Splits a relative `path` into the possible name of a copy and the path inside that copy.
+fn copy_named(path: &Path) -> Option<(&str, &Path)> {
+    let mut components = path.components();
+    let Component::Normal(first) = components.next()? else {
+        return None;
+    };
+    let first = first.to_str().filter(|it| parse_cid(it).is_err())?;
+    Some((first, components.as_path()))
+}
+
+/// Returns the root that `what` names or lies in, and the path inside that root. A relative path is
+/// only looked for among the copies.
 fn find_root(store: &DiskStore, what: &RawPath) -> Result<(Root, PathBuf), Error> {
     let path = what.path();
+    let doing = || format!("retrieve {}", name(&path));
+    if let Some((copy, inside)) = copy_named(&path) {
+        let mut copies = store.roots().while_doing(doing)?;
+        copies.retain(|it| it.kind == RootKind::Pinned && it.name == copy);
+        if !copies
+            .iter()
+            .any(|it| entry_of(store, it, inside, doing).is_ok())
+        {
+            return Err(Error::new(Code::NotFound, doing(), "no copy has it"));
+        }
+        check_unambiguous(copies.iter(), doing)?;
+        return Ok((copies.swap_remove(0), inside.to_owned()));
+    }
     let below = |path: &Path, folder: &Path| {
         path.strip_prefix(folder)
             .unwrap_or(Path::new(""))
@@ -225,30 +258,14 @@ fn find_root(store: &DiskStore, what: &RawPath) -> Result<(Root, PathBuf), Error
             found = Ok((all, Some(below(&path, folder))));
         }
     }
-    let (all, inside) = found?;
-    let first = &all[0];
-    let inside = inside.unwrap_or_else(|| match &first.within {
-        Some(within) => below(within, &first.root.path),
+    let (mut all, inside) = found?;
+    check_unambiguous(all.iter().map(|one| &one.root), doing)?;
+    let one = all.swap_remove(0);
+    let inside = inside.unwrap_or_else(|| match one.within {
+        Some(within) => below(&within, &one.root.path),
         None => PathBuf::new(),
     });
-    let doing = || format!("retrieve {}", name(&path));
-    // The path from which a copy was stored may be shared too, without some files or as it was.
-    let is_its_copy = |it: &Root| {
-        it.kind == RootKind::Pinned
-            && it.name == first.root.name
-            && entry_of(store, it, &inside, doing).is_ok()
-    };
-    let is_by_cid = path
-        .iter()
-        .flat_map(OsStr::to_str)
-        .any(|it| parse_cid(it).is_ok());
-    let mut roots = store.roots().while_doing(doing)?;
-    roots.retain(|it| !is_by_cid && is_its_copy(it));
-    if roots.is_empty() {
-        roots.extend(all.into_iter().map(|it| it.root));
-    }
-    check_unambiguous(roots.iter(), doing)?;
-    Ok((roots.swap_remove(0), inside))
+    Ok((one.root, inside))
 }
 
 /// Returns the CID of the entry at the path `inside` of `root`.

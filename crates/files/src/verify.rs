@@ -147,6 +147,8 @@ pub(crate) struct Target {
     pub(crate) root: Root,
     /// The path inside the root to which the operation is restricted. It starts with `root.path`.
     pub(crate) within: Option<PathBuf>,
+    /// Whether the user has named it, and not another file of the same name.
+    pub(crate) is_named: bool,
 }
 
 impl Target {
@@ -171,7 +173,11 @@ pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>,
         .filter(|root| root.kind != RootKind::Downloading);
     let all: Vec<Root> = roots.collect();
     if what.is_empty() {
-        let target = |root| Target { root, within: None };
+        let target = |root| Target {
+            root,
+            within: None,
+            is_named: false,
+        };
         return Ok(all.into_iter().map(target).collect());
     }
     let mut found = Vec::new();
@@ -198,6 +204,7 @@ pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>,
             found.push(Target {
                 root: root.clone(),
                 within: within.map(|below| root.path.join(below)),
+                is_named: Some(root.cid) == cid || is_at(root) || !path.is_file(),
             });
         }
     }

@@ -202,26 +202,36 @@ fn a_name_with_brackets_is_not_published_past_a_pattern_that_spells_it() {
     );
     let shared = share(&teacher, &["course", "--publish", r"--exclude=exam\[1]"]).fine();
     assert!(shared.json()["bytes"] == 1 && !shared.err.contains(advice));
+    let shared = share(&teacher, &["course", "--publish", "--exclude=exam[1]"]).fine();
+    assert!(!shared.err.contains(advice));
 }
 
 #[test]
-fn a_folder_with_the_entries_of_a_missing_one_is_told_of_its_patterns() {
+fn a_retrieved_folder_is_told_of_what_its_original_excludes() {
     let teacher = Home::new();
     let _daemon = node(&teacher, &[]);
-    for (path, text) in [
-        ("album/photo", "1"),
-        ("album/private", "1"),
-        ("club/photo", "22"),
-        ("club/private", "22"),
-        ("diary/private", "22"),
-    ] {
-        teacher.write(path, text);
-    }
+    teacher.write("album/photo", "1");
+    teacher.write("album/private", "1");
+    teacher.write("diary/private", "22");
     share(&teacher, &["album", "--exclude=private"]).fine();
-    fs::remove_dir_all(teacher.path("album")).unwrap();
-    for (folder, is_alike) in [("club", true), ("diary", false)] {
+    teacher.run(&["store", "album"]).fine();
+    teacher.run(&["retrieve", "album", "-o", "club"]).fine();
+    for (folder, is_alike) in [("club", true), ("club", false), ("diary", false)] {
         let said = share(&teacher, &[folder]).fine().err;
-        assert_eq!(said.contains("does not get the patterns"), is_alike);
+        assert_eq!(said.contains("seems to have copies"), is_alike);
+    }
+}
+
+#[test]
+fn a_new_version_that_does_not_inherit_the_parity_says_so() {
+    let teacher = Home::new();
+    let _daemon = node(&teacher, &[]);
+    teacher.write("album/first", "1");
+    share(&teacher, &["album", "--parity"]).fine();
+    teacher.write("album/second", "2");
+    for (flags, lacks_it) in [(&[][..], true), (&["--parity"], false), (&[], false)] {
+        let said = share(&teacher, &[&["album"], flags].concat()).fine().err;
+        assert_eq!(said.contains("add --parity"), lacks_it);
     }
 }
 

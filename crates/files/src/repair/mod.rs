@@ -48,7 +48,6 @@ pub(crate) async fn repair_store(
     what: Vec<RawPath>,
     changed: OnRepair<'_>,
 ) -> Result<Vec<Repair>, Error> {
-    let is_named = !what.is_empty();
     let store_handle = store.clone();
     let mut unrepaired = Vec::new();
     let mut repaired = Vec::new();
@@ -69,7 +68,7 @@ pub(crate) async fn repair_store(
     };
     for target in shares {
         let before = files.len();
-        let report = repair_files(store, peers, target, is_named, &mut files, &mut record).await?;
+        let report = repair_files(store, peers, target, &mut files, &mut record).await?;
         if files.len() > before {
             repaired_roots.push(report.root.clone());
         }
@@ -141,11 +140,10 @@ async fn repair_files(
     store: &DiskStore,
     peers: Option<Peers<'_>>,
     target: Target,
-    is_named: bool,
     files: &mut BTreeSet<PathBuf>,
     record: &mut (impl FnMut(Repair) + Send),
 ) -> Result<Report, Error> {
-    let root = target.root.clone();
+    let (root, is_named) = (target.root.clone(), target.is_named);
     let store_handle = store.clone();
     let inspect = move || {
         let doing = || format!("read {}", name(&root.path));
@@ -179,8 +177,9 @@ async fn repair_files(
                 "it was written to after it was shared. `{command}` brings back what was shared, \
                  and keeps this beside it"
             )),
-            // A disk that is not plugged in, or a file that its owner has moved or deleted.
-            Damage::Gone if !is_named => left(&format!("it is gone. `{command}` brings it back")),
+            Damage::Gone if !is_named => left(&format!(
+                "it is gone. Unless its disk is only unplugged, `{command}` brings it back"
+            )),
             _ => repair_file(store, peers, &target.root.cid, file, &mending).await?,
         };
         if repair.state == RepairState::Mended {

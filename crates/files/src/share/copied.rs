@@ -32,7 +32,9 @@ pub(super) fn remember_times(saved: &mut Contents, top: &Path, has_patterns: boo
 pub(super) fn originals(folder: &Path, saved: &Contents) -> impl Iterator<Item = Sampled> {
     let all = sampled_folders(saved).into_iter().rev();
     all.filter(move |it| {
-        it.path != folder && it.has_sample_in(folder) && it.has_excluded_in(folder, saved)
+        it.path != folder
+            && it.has_sample_in(folder)
+            && it.excluded(saved).any(|at| folder.join(at).exists())
     })
 }
 
@@ -57,8 +59,8 @@ impl CopyFinder {
     }
 
     /// Returns each folder that has excluded the like of `entry`, with its copy above `entry`. The
-    /// two may be the same folder. An entry that `has_moved` is evidence only beside the names of
-    /// the other samples.
+    /// two may be the same folder. The evidence is the time of one sample, unless that is an entry
+    /// which `has_moved`, or else the names of all, because `cp -r` and `retrieve` keep no times.
     pub(super) fn find<'a>(
         &self,
         entry: &'a Path,
@@ -71,13 +73,11 @@ impl CopyFinder {
             .filter_map(move |(number, subpath)| {
                 let original = &self.folders[*number];
                 let copy = entry.ancestors().nth(subpath.components().count())?;
-                let mut samples = original.samples.iter();
-                let is_evidence = |it: &Sample| {
-                    has_sample(copy, it)
-                        && (it.0 != *subpath || !has_moved() || original.has_names_in(copy))
-                };
-                (entry.ends_with(subpath) && samples.any(is_evidence))
-                    .then_some((&*original.path, copy))
+                let is_evidence =
+                    |it: &Sample| has_sample(copy, it) && (it.0 != *subpath || !has_moved());
+                let is_copy =
+                    || original.samples.iter().any(is_evidence) || original.has_names_in(copy);
+                (entry.ends_with(subpath) && is_copy()).then_some((&*original.path, copy))
             })
     }
 }
@@ -100,10 +100,6 @@ impl Sampled {
         self.significant()
             .iter()
             .all(|it| copy.join(&it.0).exists())
-    }
-
-    fn has_excluded_in(&self, copy: &Path, saved: &Contents) -> bool {
-        self.excluded(saved).any(|it| copy.join(it).exists())
     }
 
     /// Returns whether the folder has lost its samples.
@@ -167,22 +163,14 @@ fn has_moved_down(folder: &Path, original: &Sampled, saved: &Contents) -> bool {
         && entries.any(|entry| saved.remembered().any(|(_, it)| *it == entry))
 }
 
-/// Returns the last folder with exclusions that is gone and had the name of `folder`, or the names of
-/// its entries, and its patterns. It may be the original, with every time changed.
+/// Returns the last folder with exclusions that had the name of `folder` and is gone, and its
+/// patterns. It may be the original, with every sample changed.
 pub(super) fn missing_namesake<'a>(
     folder: &Path,
     saved: &'a Contents,
 ) -> Option<(PathBuf, &'a [String])> {
-    let has_its_entries = |old: &Path| {
-        let sampled = sampled_folders(saved).into_iter().find(|it| it.path == old);
-        sampled.is_some_and(|it| it.has_names_in(folder) && it.has_excluded_in(folder, saved))
-    };
     let mut all = saved.excludes.iter().map(|(old, it)| (old.path(), &it[..]));
-    all.rfind(|(old, patterns)| {
-        !patterns.is_empty()
-            && !old.exists()
-            && (old.file_name() == folder.file_name() || has_its_entries(old))
-    })
+    all.rfind(|(old, it)| old.file_name() == folder.file_name() && !it.is_empty() && !old.exists())
 }
 
 /// Returns the modification time in microseconds, because NTFS has no nanoseconds, and the size of a

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use peerglass_core::internal::escape::word;
 
-use super::excludes::NAMED;
+use super::excludes::{NAMED, merge};
 use super::walk::find_entry;
 use crate::error::{Code, Error};
 use crate::options::share::ShareOptions;
@@ -36,7 +36,7 @@ pub(super) fn check(
     let is_public = options.publish || options.findable || options.listed;
     for pattern in given.iter().filter(|it| !is_negation(it) || has_lines(it)) {
         let is_known = known.contains(pattern);
-        if let Some(escaped) = meant_literally(paths, pattern, given)? {
+        if let Some(escaped) = meant_literally(paths, pattern, &merge(known, given))? {
             let why = format!("brackets stand for one character: write {}", word(escaped));
             let doing = format!("exclude the name {pattern:?}");
             let error = Error::new(Code::Usage, doing, why);
@@ -94,11 +94,11 @@ fn matches_any(paths: &[&Path], pattern: &str) -> Result<bool, Error> {
     Ok(false)
 }
 
-/// Returns `pattern` with escaped brackets if that matches an entry that the patterns `given` share.
+/// Returns `pattern` with escaped brackets if that matches an entry that `all` patterns share.
 fn meant_literally(
     paths: &[&Path],
     pattern: &str,
-    given: &[String],
+    all: &[String],
 ) -> Result<Option<String>, Error> {
     let escaped = pattern.replace('[', r"\[");
     for path in paths
@@ -106,7 +106,7 @@ fn meant_literally(
         .filter(|_| escaped != pattern && !pattern.contains('\\'))
     {
         let matches = excluder(path, std::slice::from_ref(&escaped))?;
-        if find_entry(path, excluder(path, given)?, matches)?.is_some() {
+        if find_entry(path, excluder(path, all)?, matches)?.is_some() {
             return Ok(Some(escaped));
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use peerglass_node::Shared;
-use peerglass_store::disk::RootKind;
+use peerglass_store::disk::{Root, RootKind};
 use peerglass_store::update::Sources;
 use peerglass_store::{DiskStore, StorageError, Why, export};
 use serde::{Deserialize, Serialize};
@@ -57,6 +57,9 @@ pub struct Share {
     /// Whether other content is published under its name. It is cleared before users see it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) differs_from_published: bool,
+    /// Whether only an earlier version has parity. It is cleared before users see it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) lacks_earlier_parity: bool,
     /// What was excluded, and what to warn of. It is cleared before users see it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) listing: Option<Listing>,
@@ -121,6 +124,8 @@ impl Share {
             let manifest = store.manifest_of(&root.cid)?;
             kept_parity = manifest.map(|(_, manifest)| manifest.code.to_string());
         }
+        let has_parity = |it: &Root| matches!(store.manifest_of(&it.cid), Ok(Some(_)));
+        let lacks_earlier_parity = kept_parity.is_none() && earlier.iter().any(has_parity);
         // Republishing reports a directory that cannot be read.
         let published = store.published().ok().flatten();
         let published = published.and_then(|it| export::list(store, &it.folder).ok());
@@ -154,6 +159,7 @@ impl Share {
             damaged,
             kept_parity,
             differs_from_published,
+            lacks_earlier_parity,
             listing: None,
         })
     }

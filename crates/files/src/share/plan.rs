@@ -340,8 +340,19 @@ impl Plan {
                  repeat after it the patterns that you still need"
             ));
         } else if is_emptied || differs && share.bytes == 0 {
+            let or_else = match share.earlier.is_empty() {
+                true => "",
+                false => ". Unshare its earlier version only if the files are gone for good",
+            };
             reporter.warn(format_args!(
-                "{path} is now empty: if its disk is not mounted, mount it and repeat the command"
+                "{path} is now empty: if its disk is not mounted, mount it and repeat the \
+                 command{or_else}"
+            ));
+        }
+        let lacks_parity = std::mem::take(&mut share.lacks_earlier_parity);
+        if lacks_parity && share.bytes > 0 && self.options.parity.is_none() && !self.options.once {
+            reporter.warn(format_args!(
+                "only an earlier version of {path} has parity: add --parity to protect this one"
             ));
         }
         if differs && !self.publishes() {
