@@ -97,6 +97,7 @@ def test_stated_rules_are_enforced(
     ("statement", "says", "advice"),
     [
         ("self.cx = cx", "`cx` of p0 holds a `cx`", "cannot copy a peer's state"),
+        ("self.log = open('log', 'a')", "`log` of p0", "open file"),
         ("self.id = __import__('uuid').uuid4().hex", "called again", "`uuid`"),
         ("import os; os.urandom(1)", "uses `os.urandom`", "`uuid`"),
     ],

@@ -431,6 +431,50 @@ def test_the_gap_of_a_counter_names_a_form_that_is_none() -> None:
 
     (gap,) = pg.Scenario(Counts, peers=1).check(0).gaps
     assert gap.startswith("`calls` changed") and "a `Counter`" in gap
+    assert "no condition or invariant reads it" in gap
+
+
+@pytest.mark.parametrize("method", ["check", "hunt"])
+@pytest.mark.parametrize("cache", ["cache", "lru_cache(8)"])
+@pytest.mark.parametrize(
+    ("result", "statement", "is_state"),
+    [
+        ("{}", "self.is_first = table(0).setdefault('lock', 1) == 1", True),
+        ("Box()", "table('a', size=2).items.append(1)", True),
+        ("Box()", "table((1, 2)).owner = 1", True),
+        ("[key, size, Box(), {'a', 'b'}]", "self.count = len(table(0) + table(1, size=2))", False),
+        ("[key.me]", "self.first = table(cx)[0]", False),
+    ],
+)
+def test_a_cache_is_a_gap_only_if_handlers_change_its_results(
+    result: str,
+    statement: str,
+    is_state: bool,
+    cache: str,
+    method: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    head = "class Box:\n def __init__(self): self.items, self.owner = [], None\n"
+    head += f"@functools.{cache}\ndef table(key, size=1): return {result}"
+    gaps = gaps_of(method, HIDDEN.format(head=head, statement=statement), tmp_path, monkeypatch)
+    assert "`table` changed" in gaps if is_state else not gaps
+
+
+def test_a_contradiction_with_a_known_cause_has_no_other_remedy(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source = HIDDEN.format(head="import time", statement="self.until = time.time_ns()")
+    gaps = gaps_of("check", source, tmp_path, monkeypatch)
+    assert "contradict" in gaps and "`print` or `logging`" in gaps and "all state" not in gaps
+
+
+def test_an_invariant_that_omits_state_gets_a_hint(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lab = imported(HIDDEN.format(head="", statement="pass"), tmp_path / "src", monkeypatch).lab
+    with pytest.raises(AttributeError, match=r"`peer\.state\.total`"):
+        lab.but(invariants=[lambda world: world.peers[0].total]).check(0)
 
 
 def gaps_of(method: str, source: str, folder: Path, monkeypatch: pytest.MonkeyPatch) -> str:

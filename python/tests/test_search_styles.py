@@ -215,6 +215,9 @@ STYLES = {
     "cached property": Style(is_free="self.vote in RULES.blanks", head=RULES, gaps="check hunt"),
     "clock in a partial": logged("print(at())", CLOCKS + "\nat = functools.partial(time.time)"),
     "own logger": logged("LOG.info('%s', cx.now)", head="LOG = logging.getLogger('election')"),
+    "pretty print": logged("pprint.pprint((cx.now, sender))", head="import pprint"),
+    "csv": logged("ROWS.writerow([cx.now])", "import csv, sys; ROWS = csv.writer(sys.stdout)"),
+    "numbered lines": logged("global LINE; LINE += 1; print(LINE, sender)", head="LINE = 0"),
     "installed package": Style(is_installed=True),
 }
 
@@ -506,3 +509,48 @@ def test_the_grade_is_the_same_or_says_why_not(name: str, task: Task, tmp_path: 
         )
         assert "two leaders" in wrong.says or _failure.undecided(wrong.cause), wrong.says
         assert not right.says or (STYLES[name].gaps and _failure.undecided(right.cause)), right.says
+
+
+FIRST = """
+import functools
+import peerglass as pg
+LIMIT, COUNT, LOG, WON, ACKS = 1, 0, [], [], []
+owners = functools.cache(dict)
+class Election(pg.Protocol):
+    def start(self, cx): self.leads = False
+    def on_command(self, command, cx): cx.send(2, "vote")
+    def on_message(self, sender, message, cx):
+        global COUNT
+        {}
+def configure(limit): global LIMIT; LIMIT = limit
+"""
+
+
+@pytest.mark.untraced
+@pytest.mark.parametrize(
+    ("statement", "name"),
+    [
+        ("WON or WON.append(1)", "WON"),
+        ("self.is_first = owners().setdefault(0, int(sender)) == sender", "owners"),
+        ("COUNT += 1; self.is_late = COUNT > 10**6", "COUNT"),
+        ("COUNT += 1; LOG.append((cx.now, message)); print(COUNT); self.limit = LIMIT", ""),
+    ],
+)
+def test_the_grader_sees_the_globals_of_a_solution_even_after_a_simulation(
+    statement: str, name: str, tmp_path: Path
+) -> None:
+    folder = layout.new(tmp_path / "blank")
+    (folder / "hidden/reference.py").unlink()
+    (folder / "hidden/test_hidden.py").unlink()
+    (folder / "test_open.py").write_text("""
+import peerglass as pg
+from solution import Election, configure
+def test_it():
+    lab = pg.Scenario(Election, peers=3, asks=[pg.ask(0, 0), pg.ask(1, 0)])
+    lab.simulate()
+    configure(2)
+    assert not (found := lab.check(0)), found
+""")
+    outcome = graded(warm(folder), tmp_path, FIRST.format(statement))
+    assert f"`{name}` changed" in outcome.says if name else not outcome.says, outcome.says
+    assert bool(_failure.undecided(outcome.cause)) == bool(name)

@@ -17,16 +17,16 @@ from peerglass._search.invariants import Traces, Watch, name_of
 from peerglass._search.result import UNREPEATABLE, Finding, Result, summary
 from peerglass._search.story import in_lines
 from peerglass.found import OF_HANDLER, duration_in_words
+from peerglass.protocol import SeenPeer
 from peerglass.run import Run
 
 _LONG_RUN_EVENTS, _GRADED_RUN_EVENTS = 200_000, 5_000
 """The most events of a run of the whole duration. A grader calls handlers in another process."""
 _REPLAY_COST = 400
 """A model check that gives up copies visits this many times fewer states."""
-_UNLIKE_COPIES = (
-    "fresh peers contradict the search's copies ({}): keep all state in `self`, and use `None` or "
-    "an enum as a marker"
-)
+_UNLIKE_COPIES = "fresh peers contradict the search's copies ({})"
+_LIKELY_REMEDY = ": keep all state in `self`, and use `None` or an enum as a marker"
+"""For a contradiction whose cause no other gap names."""
 LACKS_COPIES = "_peerglass_lacks_copies"
 """The attribute that is true for an exception about a state that cannot be copied."""
 
@@ -105,7 +105,8 @@ def _confirmed(scenario: Resolved, request: Request, protocol: Setup, watch: Wat
         else:
             finished = result if result.is_nondeterministic and result.all_runs_passed else None
             is_flaky = result.is_nondeterministic and not result.all_runs_passed
-            gaps += [_UNLIKE_COPIES.format(result.difference)] if gaps or is_check else []
+            if gaps or is_check:
+                gaps += [_UNLIKE_COPIES.format(result.difference) + _LIKELY_REMEDY * (not gaps)]
             states = max(request.states // _REPLAY_COST, min(request.states, _REPLAY_COST))
             request = request.restarted(replays=True, states=states)
     if result.replays and (finding := result.finding):
@@ -147,6 +148,8 @@ def _remedy(finding: Finding, protocol: Setup) -> str | None:
     error, has_crashed = finding.raised, any(it["what"] == "crash" for it in finding.path)
     if getattr(error, LACKS_COPIES, False) and not probes.remote(protocol.classes):
         return "`hunt` needs no copy of a state, nor does `check` with a bound on `events`"
+    if isinstance(error, AttributeError) and isinstance(error.obj, SeenPeer):
+        return f"the protocol's attributes are in `state`, as in `peer.state.{error.name}`"
     if has_crashed and isinstance(error, AttributeError) and OF_HANDLER not in vars(error):
         return "a crashed peer keeps only `survives`: check `peer.up` in the invariant"
     return None

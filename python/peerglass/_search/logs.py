@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import dis
 import functools
+import gc
 import inspect
 import logging
+import pprint
 import re
 import sys
 from collections import ChainMap, deque
@@ -64,13 +66,13 @@ def is_logged(frame: FrameType | None = None) -> bool:
 
 
 def is_log(name: str, value: Any, handlers: list[FunctionType]) -> bool:
-    """Returns whether `handlers` only fill or print a container."""
+    """Returns whether `handlers` only fill or print a container, or count in a number."""
     fates, (owner, _, last) = set[_Fate](), name.rpartition(".")
     for it in handlers:
         own = name if type(it.__globals__.get(owner)) is ModuleType else last
         for code in codes_of(it.__code__):
             fates.update(_fates_of(code, own, ChainMap({}, it.__globals__, it.__builtins__)))
-    return isinstance(value, CONTAINERS) and fates == {_Fate.LOGGED}
+    return isinstance(value, (*CONTAINERS, int, float)) and fates == {_Fate.LOGGED}
 
 
 def _fates_of(code: CodeType, name: str, scope: _Scope, seen: _Followed = ()) -> list[_Fate]:
@@ -149,7 +151,9 @@ def _in_call(path: list[str], arguments: Any, scope: _Scope, seen: _Followed) ->
     *owners, callee = accumulate([scope.get(path[0]), *path[1:]], _member)
     function = callee.func if isinstance(callee, functools.partial) else callee
     function = function.__func__ if isinstance(function, MethodType) else function
-    if function is print or _writes(path, owners, scope):
+    if any(function is it for it in (print, pprint.pprint, pprint.pp)) or _writes(
+        path, owners, scope
+    ):
         return _Fate.LOGGED
     if type(function) is FunctionType and is_users_module(function.__module__):
         return _in_helper(function, _bound(callee, arguments), owners, scope, seen)
@@ -181,6 +185,9 @@ def _logging_methods(value: Any) -> set[str]:
         return _LEVELS
     if isinstance(value, TextIOWrapper) or value is sys.stdout or value is sys.stderr:
         return {"write"}
+    if type(value).__module__ == "_csv":  # A writer holds the `write` of its file.
+        files = (getattr(it, "__self__", None) for it in gc.get_referents(value))
+        return {"writerow", "writerows"} if any(map(_logging_methods, files)) else set()
     is_cx = type(value).__name__ == "Context" and hasattr(type(value), "wake_in")
     return {"step"} if is_cx else set()
 

@@ -34,6 +34,8 @@ from peerglass.protocol import Protocol
 
 _CHANNEL = "__peerglass_channel__"
 """The attribute of the grader's stand-in for a class, whose code is in the solution's process."""
+_THEIRS = "solution:"
+"""The prefix of that process's variables in a snapshot."""
 _CACHE, _TESTS = type(functools.cache(len)), ("IS_OP", "COMPARE_OP", "CONTAINS_OP")
 _CODE, _LOADS = Owner | ModuleType, ("LOAD_ATTR", "LOAD_METHOD")
 _MAX_HELD, _MAX_REACHED, _VERSIONS = 200, 50_000, count()
@@ -46,7 +48,7 @@ ATOMS = (int, float, str, bytes)
 PLAIN_METACLASSES = (type, ABCMeta)
 """The grader's stand-ins have another, and fetch their attributes from another process."""
 _LEFT_BEHIND = WeakKeyDictionary[Any, dict[str, str]]()
-"""What searches have changed, by a protocol's first method. A full set changes no further."""
+"""What handlers have changed, by a protocol's first method. A full set changes no further."""
 
 Classes = Sequence[type[Protocol]]
 Snapshot = dict[str, str]
@@ -91,9 +93,8 @@ def shared_state(protocols: Classes) -> Snapshot:
 
     These are class attributes, globals, closures and defaults, also of the code in `used_by`.
     """
-    used = _Used(protocols)
-    data = (it for it in used.variables.items() if not isinstance(it[1], _CODE))
-    return {name: repr(_state_of(value, used.modules)) for name, value in data}
+    theirs = _ask_solution(protocols, "shared_state")
+    return _Used(protocols).snapshot() | {_THEIRS + name: it for name, it in dict(theirs).items()}
 
 
 class _Used:
@@ -105,6 +106,10 @@ class _Used:
         pairs = [pair for variables in self.owners.values() for pair in variables.items()]
         self.variables, self.values = dict(pairs), [value for _, value in pairs]
         self.functions = [it for it in (*self.owners, *self.values) if type(it) is FunctionType]
+
+    def snapshot(self) -> Snapshot:
+        data = (it for it in self.variables.items() if not isinstance(it[1], _CODE))
+        return {name: hex(hash(repr(_state_of(value, self.modules)))) for name, value in data}
 
 
 def _own_classes(protocols: Classes) -> list[type]:
@@ -206,20 +211,64 @@ def outside_inputs(
     The wrapper of a library may pass it the time or the `cx` through a global. If peers are run
     again (`replays`), that tests whether they depend on more.
     """
-    used, now = _Used(protocols), shared_state(protocols)
-    variables, left = used.variables, _LEFT_BEHIND.setdefault([*used.functions, Protocol][0], {})
-    # A cache may grow, unless handlers keep their state in it.
-    is_stateful = result and result.difference and result.probed
-    changed = now.items() - old.items()
-    left.update(it for it in changed if is_stateful or not isinstance(variables[it[0]], _CACHE))
+    flags = bool(result and result.difference and result.probed), bool(result and result.replays)
+    theirs = {name.removeprefix(_THEIRS): it for name, it in old.items() if _THEIRS in name}
+    changed = changed_inputs(protocols, old, *flags, readers)
     return [
-        f"`{name}` changed during the search, and is not part of a peer's state: keep state in "
-        "`self`, and draw random numbers from `cx`; a statistic can go in a list or a `Counter`"
-        for name, value in variables.items()
-        if left.get(name, "") == now.get(name)
-        and not (result and result.replays and _is_time_or_cx(value))
+        f"`{name}` changed while handlers ran, is not part of a peer's state, and may be read: "
+        "keep state in `self`, and draw random numbers from `cx`; a statistic can go in a list or "
+        "a `Counter` if it is only printed, and no condition or invariant reads it"
+        for name in (*changed, *_ask_solution(protocols, "changed_inputs", theirs, *flags))
+    ]
+
+
+def changed_inputs(
+    protocols: Classes, old: Snapshot, is_stateful: bool, replays: bool, readers: Sequence[Any] = ()
+) -> list[str]:
+    """Returns the variables of this process for which `outside_inputs` has a gap."""
+    used, left = _Used(protocols), note_changes(protocols, old, is_stateful)
+    return [
+        name
+        for name, value in used.variables.items()
+        if (name in left or (isinstance(value, _CACHE) and _has_changed(value, used.modules)))
+        and not (replays and _is_time_or_cx(value))
         and (not is_log(name, value, used.functions) or _may_read(readers, name, value))
     ]
+
+
+def note_changes(protocols: Classes, old: Snapshot, is_stateful: bool = False) -> set[str]:
+    """Notes the changes since `old`, and returns the variables that are as handlers left them."""
+    used = _Used(protocols)
+    now, left = used.snapshot(), _LEFT_BEHIND.setdefault([*used.functions, Protocol][0], {})
+    # A cache may grow, unless handlers keep their state in it.
+    caches = {name for name, it in used.variables.items() if isinstance(it, _CACHE)}
+    left.update(it for it in now.items() - old.items() if is_stateful or it[0] not in caches)
+    return {name for name, _ in now.items() & left.items()}
+
+
+def _has_changed(cache: Any, modules: set[str]) -> bool:
+    """Returns whether a mutable result in a cache differs from what its function returns."""
+
+    def contents(result: Any) -> str:  # without the addresses that a `repr` may show
+        rows = (parts(it, modules.__contains__) for it in _held(result, modules))
+        return repr([[it if isinstance(it, ATOMS) else type(it) for it in row] for row in rows])
+
+    *_, entries = (
+        it for it in gc.get_referents(cache) if type(it) is dict and it is not vars(cache)
+    )
+    for key in [] if cache.cache_parameters()["typed"] else [*entries][:_MAX_HELD]:
+        # A key has the arguments, and after an `object()` the keywords and their values in turn.
+        key = key if type(key) is tuple else (key,)
+        end = [*map(type, key), object].index(object)
+        with contextlib.suppress(Exception):  # An argument such as a `cx` has expired.
+            keywords = dict(zip(key[end + 1 :: 2], key[end + 2 :: 2], strict=True))
+            held = _held(result := cache(*key[:end], **keywords), modules)
+            is_mutable = any(isinstance(it, CONTAINERS) for it in held)
+            # Opening a file again could empty it.
+            if is_mutable and not any(isinstance(it, io.IOBase) for it in held):
+                if contents(result) != contents(cache.__wrapped__(*key[:end], **keywords)):
+                    return True
+    return False
 
 
 def _may_read(invariants: Iterable[Any], name: str, target: object) -> bool:
@@ -299,7 +348,7 @@ def system_inputs(protocols: Classes) -> Iterator[set[str]]:
                 NO_LOGS.append(id(value))
                 stack.callback(NO_LOGS.remove, id(value))
         if request := remote(protocols):
-            request("watch", [it for it in _own_classes(protocols) if _CHANNEL in vars(it)])
+            _ask_solution(protocols, "watch")
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
         yield gaps
 
@@ -315,6 +364,12 @@ def remote(protocols: Classes) -> Any:
     """Returns the function that makes a request of the solution's process, if they run there."""
     channels = (vars(of).get(_CHANNEL) for of in _own_classes(protocols))
     return next((it.request for it in channels if it is not None), None)
+
+
+def _ask_solution(protocols: Classes, operation: str, *arguments: Any) -> Any:
+    """Asks the solution's process about its classes among `protocols`, if there are any."""
+    theirs = [it for it in _own_classes(protocols) if _CHANNEL in vars(it)]
+    return remote(theirs)(operation, theirs, *arguments) if theirs else ()
 
 
 def _variables(owner: type | FunctionType) -> dict[str, Any]:

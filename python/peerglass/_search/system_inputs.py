@@ -25,7 +25,10 @@ from peerglass._scenario.unreached import codes_of
 from peerglass._search.logs import is_logged
 from peerglass._world.patches import DATES, Aliases, Patch, Watcher, patched, unwatched
 
-_CLOCK = "the system clock, which stands still in a search: express timeouts as timers"
+_CLOCK = (
+    "the system clock, which stands still in a search: express timeouts as timers, and log the "
+    "time with `print` or `logging`"
+)
 _RNG = "the system's RNG, whose values a search does not try: draw random numbers from `cx`"
 
 CLOCKS = ("time", "monotonic", "perf_counter", "process_time", "thread_time", "clock_gettime")

@@ -142,7 +142,8 @@ def undecided(cause: Cause) -> str | None:
     if cause is Cause.UNCOPYABLE_STATE:
         return (
             "The model checker cannot copy a peer's state. Keep only data in `self`: no `cx`, "
-            "lock, thread-safe queue or bound method, and no mutable object in two places."
+            "open file, lock, thread-safe queue or bound method, and no mutable object in two "
+            "places."
         )
     return None
 

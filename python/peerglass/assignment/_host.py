@@ -45,6 +45,7 @@ class Host(Channel):
         self._check = functools.cache(slips.refuse)
         self._watches: list[tuple[ExitStack, set[str]]] = []
         self._rngs: SearchRngs | None = None
+        self._before_peers: dict[type[Protocol], probes.Snapshot] = {}
         self.module = ModuleType("solution")
         self._requests = 0
         self._serving: int | None = None
@@ -83,6 +84,8 @@ class Host(Channel):
         return getattr(target, name)
 
     def _do_set(self, target: Any, name: str, value: Any) -> None:
+        if not isinstance(target, Protocol):
+            self._note_changes()
         setattr(target, name, value)
 
     def _do_attributes(self, target: Any) -> Copied:
@@ -99,11 +102,15 @@ class Host(Channel):
         return _proxies.describe(self._exported[number])
 
     def _do_call(self, function: Any, values: Any, keywords: Any) -> Any:
+        self._note_changes()
         return function(*values, **keywords)
 
     def _do_method(self, owner: type, target: Any, name: str, values: Any, keywords: Any) -> Any:
         if name == "__init__" and isinstance(target, Protocol) and not values and not keywords:
             self._check(owner)
+            # A search takes its own snapshots, and replaces the aliases of clocks meanwhile.
+            if not self._watches and owner not in self._before_peers:
+                self._before_peers[owner] = probes.shared_state([owner])
         if type(target) is owner:
             return getattr(target, name)(*values, **keywords)
         # A subclass of the test calls `super()`.
@@ -116,6 +123,22 @@ class Host(Channel):
 
     def _do_drawn_from(self) -> list[str]:
         return self._rngs.drawn_from() if self._rngs else []
+
+    def _do_shared_state(self, protocols: list[type[Protocol]]) -> probes.Snapshot:
+        return probes.shared_state(protocols)
+
+    def _do_changed_inputs(self, protocols: list[type[Protocol]], *arguments: Any) -> list[str]:
+        self._note_changes()
+        return probes.changed_inputs(protocols, *arguments)
+
+    def _note_changes(self) -> None:
+        """Notes what peers have changed, before the test itself may change a setting.
+
+        A simulation may have filled a global, which a later search then only reads.
+        """
+        while self._before_peers:
+            owner, old = self._before_peers.popitem()
+            probes.note_changes([owner], old)
 
     def _do_watch(self, protocols: list[type[Protocol]]) -> None:
         watch, self._rngs = ExitStack(), SearchRngs(protocols)
