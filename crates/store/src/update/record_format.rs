@@ -208,7 +208,7 @@ impl Record {
     }
 }
 
-/// The start of a record, which tells its copy. The checksum is not verified.
+/// The start of a record, which identifies its copy. The checksum is not verified.
 pub(super) struct Header {
     pub(super) file: PathBuf,
     pub(super) destination: PathBuf,

@@ -61,8 +61,7 @@ impl Records {
         let mut record = self.load(out);
         if record.is_away() {
             self.set_aside(&record);
-            // What is saved or undone from now on is of the new copy.
-            let _ = Bin::of(out).close_history(None);
+            // What is saved from now on is of the new copy.
             record.identity = None;
         }
         record

@@ -119,6 +119,18 @@ fn the_update_of_a_copy_is_not_undone_on_its_successor() {
 }
 
 #[test]
+fn a_download_that_writes_nothing_leaves_the_history_of_a_copy_that_is_away() {
+    let term = Term::with(&["task"]);
+    write(&term.sender(), "task", "the second");
+    term.update(term.publish());
+    let away = term.take_away("away");
+    drop(term.records().claim(&term.out));
+    fs::rename(away, &term.out).unwrap();
+    term.undo().unwrap();
+    assert_eq!(text(&term.out, "task"), "task");
+}
+
+#[test]
 fn the_records_of_deleted_copies_do_not_accumulate() {
     let term = Term::with(&["task"]);
     for number in 0..20 {
