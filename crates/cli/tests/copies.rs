@@ -67,8 +67,20 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
     home.run(&["store", "course"]).fine();
     home.run(&["retrieve", "course", "-o", "copy"]).fine();
     assert!(tree(&home.path("copy")) == tree(&home.path("course")));
-    home.run(&["retrieve", "course/key/a"]).fine();
-    assert_eq!(home.text("a"), "answer");
+    for (folder, is_misplaced) in [("./", false), ("course/key/", false), ("course/", true)] {
+        let said = home
+            .run(&["retrieve", "course/key/a", "--overwrite", "-o", folder])
+            .fine()
+            .err;
+        assert_eq!(home.text(&format!("{folder}a")), "answer");
+        assert_eq!(said.contains("may not match"), is_misplaced);
+    }
+    home.write("other/sheet", "another");
+    home.run(&["store", "other/sheet"]).fine();
+    home.shell("cd course && peerglass retrieve sheet -o ../sheet")
+        .end()
+        .fine();
+    assert_eq!(home.text("sheet"), "sheet");
     home.run(&["retrieve", field(&shared, "cid"), "-o", "share"])
         .fine();
     assert_eq!(tree(&home.path("share")).len(), 1);
@@ -82,10 +94,16 @@ fn a_path_leads_into_its_stored_folder_and_only_otherwise_to_a_copy_of_its_last_
     let home = Home::new();
     home.write("photos/forum", "right");
     home.write("other/forum", "wrong");
-    home.run(&["store", "photos", "other/forum"]).fine();
+    let photos = home.json(&["store", "--json", "photos"]);
+    let by_cid = format!("{}/forum", field(&photos, "cid"));
+    home.run(&["store", "other/forum"]).fine();
     home.write("photos/later", "later");
     home.run(&["store", "photos/later"]).fine();
-    for (path, text) in [("photos/forum", "right"), ("photos/later", "later")] {
+    for (path, text) in [
+        ("photos/forum", "right"),
+        (&by_cid, "right"),
+        ("photos/later", "later"),
+    ] {
         assert_eq!(home.out(&["retrieve", path, "-o", "-"]).trim(), text);
     }
 }

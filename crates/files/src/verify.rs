@@ -147,7 +147,7 @@ pub(crate) struct Target {
     pub(crate) root: Root,
     /// The path inside the root to which the operation is restricted. It starts with `root.path`.
     pub(crate) within: Option<PathBuf>,
-    /// Whether the user has named it, and not another file of the same name.
+    /// Whether the user has named it. The path of another entry of its name does not count.
     pub(crate) is_named: bool,
 }
 
@@ -191,9 +191,9 @@ pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>,
             below.ok().filter(|_| !root.path.as_os_str().is_empty())
         };
         let is_at = |root: &Root| below(root).is_some();
-        let is_named = |root: &Root| path.file_name() == Some(root.name.as_ref());
+        let has_name = |root: &Root| path.file_name() == Some(root.name.as_ref());
         let matchers: [&dyn Fn(&Root) -> bool; 3] =
-            [&|root: &Root| Some(root.cid) == cid, &is_at, &is_named];
+            [&|root: &Root| Some(root.cid) == cid, &is_at, &has_name];
         let matched = matchers.iter().find_map(|matches| {
             let some: Vec<&Root> = all.iter().filter(|root| matches(root)).collect();
             (!some.is_empty()).then_some(some)
@@ -204,7 +204,7 @@ pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>,
             found.push(Target {
                 root: root.clone(),
                 within: within.map(|below| root.path.join(below)),
-                is_named: Some(root.cid) == cid || is_at(root) || !path.is_file(),
+                is_named: Some(root.cid) == cid || is_at(root) || !path.exists(),
             });
         }
     }

@@ -20,8 +20,8 @@ const LEVELS: [(&str, &[&str]); 4] = [
             "service",
             "data_dir",
             "bins node notices receivers stores",
-            "availability codes contents copies doctor follow get nearby nesting repair search \
-             share status verify web",
+            "availability codes contents copies doctor follow get nearby nesting repair retrieval \
+             search share status verify web",
             "daemon",
             "files",
             "chunks internal",

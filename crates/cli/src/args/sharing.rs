@@ -63,7 +63,7 @@ pub(crate) struct ShareArgs {
     /// May be repeated
     #[arg(long, value_name = "PATTERN", conflicts_with = "text")]
     pub(crate) exclude: Vec<String>,
-    /// Exclude files whose names begin with a dot
+    /// Exclude files whose names begin with a dot, this time only
     #[arg(long)]
     pub(crate) no_hidden: bool,
     /// Include files whose names begin with a dot (the default); overrides --no-hidden

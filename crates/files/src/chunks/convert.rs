@@ -8,11 +8,11 @@ use peerglass_core::plain::one_line;
 use serde::Serialize;
 
 use super::{Chunks, Entry};
-use crate::copies::retrieve;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::files::Files;
 use crate::report::Emit;
+use crate::retrieval::retrieve;
 use crate::stores::Stores;
 use crate::stores::entry::EntryKind;
 use crate::stores::remove::Collection;

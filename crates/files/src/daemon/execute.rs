@@ -119,6 +119,7 @@ impl Service {
             }
             request @ (Request::Store(..)
             | Request::Retrieve(..)
+            | Request::RetrieveNamed(..)
             | Request::Clean
             | Request::Quota(_)) => {
                 let is_copied = matches!(request, Request::Store(..));

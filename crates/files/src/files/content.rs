@@ -6,7 +6,7 @@ use peerglass_store::update::{Bin, Mark, Records};
 
 use super::{Files, push_to};
 use crate::bins::{self, Binned, Undone};
-use crate::copies::{Cleaned, Retrieved, Stored, dispatch, retrieve};
+use crate::copies::{Cleaned, Stored, dispatch};
 use crate::error::{Code, Error, While};
 use crate::limits::{Quota, Usage};
 use crate::options::get::GetOptions;
@@ -16,6 +16,7 @@ use crate::repair::outcome::Repair;
 use crate::repair::passes::{OnRepair, repair};
 use crate::report::Emit;
 use crate::requests::Request;
+use crate::retrieval::{Retrieved, retrieve};
 use crate::saved::warn_if_unreadable;
 use crate::share::plan::explain_old_daemon;
 use crate::stores::Stores;

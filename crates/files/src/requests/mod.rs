@@ -85,6 +85,8 @@ pub(crate) enum Request {
     Store(RawPath, Option<String>),
     /// Writes content to a path: name, path, and whether to overwrite.
     Retrieve(RawPath, RawPath, bool),
+    /// Like `Retrieve`, after the name as it was typed. An older daemon rejects this.
+    RetrieveNamed(RawPath, RawPath, RawPath, bool),
     /// Removes unreferenced blocks.
     Clean,
     /// Sets the quota if one is given, and returns the usage.
