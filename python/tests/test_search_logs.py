@@ -434,31 +434,22 @@ def test_the_gap_of_a_counter_names_a_form_that_is_none() -> None:
     assert "no condition or invariant reads it" in gap
 
 
-@pytest.mark.parametrize("method", ["check", "hunt"])
-@pytest.mark.parametrize("cache", ["cache", "lru_cache(8)"])
-@pytest.mark.parametrize(
-    ("result", "statement", "is_state"),
-    [
-        ("{}", "self.is_first = table(0).setdefault('lock', 1) == 1", True),
-        ("Box()", "table('a', size=2).items.append(1)", True),
-        ("Box()", "table((1, 2)).owner = 1", True),
-        ("[key, size, Box(), {'a', 'b'}]", "self.count = len(table(0) + table(1, size=2))", False),
-        ("[key.me]", "self.first = table(cx)[0]", False),
-    ],
-)
-def test_a_cache_is_a_gap_only_if_handlers_change_its_results(
-    result: str,
-    statement: str,
-    is_state: bool,
-    cache: str,
-    method: str,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
+@pytest.mark.parametrize("taken", ["OUT.pop()", "NEXT.pop()"])
+def test_a_number_is_not_logged_in_a_global_from_which_a_handler_takes_it(
+    taken: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    head = "class Box:\n def __init__(self): self.items, self.owner = [], None\n"
-    head += f"@functools.{cache}\ndef table(key, size=1): return {result}"
-    gaps = gaps_of(method, HIDDEN.format(head=head, statement=statement), tmp_path, monkeypatch)
-    assert "`table` changed" in gaps if is_state else not gaps
+    moves = "NEXT.append(OUT.pop()); " * taken.startswith("NEXT")
+    statement = f"global N; N += 1; OUT.append(N); {moves}self.is_late = {taken} > 10**6"
+    source = HIDDEN.format(head="N, OUT, NEXT = 0, [], []", statement=statement)
+    assert "`N` changed" in gaps_of("check", source, tmp_path, monkeypatch)
+
+
+def test_a_cached_function_is_not_called_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    head = "import os\n@functools.cache\ndef keys(): return [os.urandom(8)]\nkeys()"
+    source = HIDDEN.format(head=head, statement="self.key = keys()[0]")
+    assert not gaps_of("check", source, tmp_path, monkeypatch)
 
 
 def test_a_contradiction_with_a_known_cause_has_no_other_remedy(

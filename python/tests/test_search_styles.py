@@ -18,7 +18,7 @@ import peerglass as pg
 import pytest
 from assignments import graded, warm
 from generated import seeds
-from peerglass.assignment import _failure, layout
+from peerglass.assignment import _failure, _gradebook, layout, reports
 from peerglass.assignment.task import Task
 from peerglass.world import World
 from sizes import long_after, long_unless, sized
@@ -512,10 +512,8 @@ def test_the_grade_is_the_same_or_says_why_not(name: str, task: Task, tmp_path: 
 
 
 FIRST = """
-import functools
 import peerglass as pg
-LIMIT, COUNT, LOG, WON, ACKS = 1, 0, [], [], []
-owners = functools.cache(dict)
+LIMIT, COUNT, LOG, WON, MEMO, HUGE = 1, 0, [], [], {{}}, 10**5000
 class Election(pg.Protocol):
     def start(self, cx): self.leads = False
     def on_command(self, command, cx): cx.send(2, "vote")
@@ -531,12 +529,15 @@ def configure(limit): global LIMIT; LIMIT = limit
     ("statement", "name"),
     [
         ("WON or WON.append(1)", "WON"),
-        ("self.is_first = owners().setdefault(0, int(sender)) == sender", "owners"),
+        ("self.majority = MEMO.setdefault(3, 2)", "MEMO"),
+        ("Election.calls = getattr(Election, 'calls', 0) + 1", "Election.calls"),
+        ("LOG.append(cx.now); len(LOG) % 100 or print(LOG)", "LOG"),
+        ("self.is_small = 1 < HUGE", ""),  # Its `repr` raises.
         ("COUNT += 1; self.is_late = COUNT > 10**6", "COUNT"),
         ("COUNT += 1; LOG.append((cx.now, message)); print(COUNT); self.limit = LIMIT", ""),
     ],
 )
-def test_the_grader_sees_the_globals_of_a_solution_even_after_a_simulation(
+def test_the_globals_of_a_solution_get_a_note_and_cost_no_points(
     statement: str, name: str, tmp_path: Path
 ) -> None:
     folder = layout.new(tmp_path / "blank")
@@ -552,5 +553,8 @@ def test_it():
     assert not (found := lab.check(0)), found
 """)
     outcome = graded(warm(folder), tmp_path, FIRST.format(statement))
-    assert f"`{name}` changed" in outcome.says if name else not outcome.says, outcome.says
-    assert bool(_failure.undecided(outcome.cause)) == bool(name)
+    assert not outcome.says, outcome.says
+    assert outcome.unchecked == ((name,) if name else ())
+    assert (f"`{name}`" in str(_gradebook._about_tests([outcome]))) == bool(name)
+    for report in (reports.text([outcome]), reports.gradescope([outcome])):
+        assert ("outside `self`" in report) == bool(name)

@@ -630,10 +630,18 @@ async def cancels_before_the_start() -> None:
     await asyncio.wait([task])
 
 
+async def sheds_load() -> None:
+    backlog = [write()]
+    backlog.pop()  # pyright: ignore[reportUnusedCoroutine]
+
+
 @pytest.mark.filterwarnings("ignore:coroutine 'write' was never awaited")
-@pytest.mark.parametrize("work", [forgets_await, schedules_a_coroutine, cancels_before_the_start])
+@pytest.mark.parametrize(
+    "work", [forgets_await, schedules_a_coroutine, cancels_before_the_start, sheds_load]
+)
 def test_a_discarded_coroutine_is_a_gap(work: Work) -> None:
-    found, is_wrong = World.hunt(running(work), **NO_FAULTS), work is not cancels_before_the_start
+    found = World.hunt(running(work), **NO_FAULTS)
+    is_wrong = work in (forgets_await, schedules_a_coroutine)
     assert bool(found) == ("`write` was called but never awaited" in str(found)) == is_wrong
 
 

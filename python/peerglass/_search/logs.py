@@ -15,7 +15,8 @@ import pprint
 import re
 import sys
 from collections import ChainMap, deque
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from enum import IntEnum
 from io import TextIOWrapper
 from itertools import accumulate, pairwise
@@ -41,19 +42,20 @@ _ON_FIRST_OPERAND = {"BINARY_SUBSCR", "BINARY_SLICE", "[]", "+=", "|="}
 """These select from their first operand or change it, and it may be part of the state."""
 _FORMATTERS = {"str", "repr", "int", "round", "len", "format", "join", "dumps", "strftime"}
 _FORMATTERS |= {"localtime", "gmtime", "ctime", "fromtimestamp", "timedelta"}
+_PRINTERS = (print, pprint.pprint, pprint.pp)
 WRITERS = {"append", "appendleft", "extend", "add", "update"}
 _METHODS = dict.fromkeys([*dir(str), *dir(dict), "isoformat", "strftime"], _Fate.RETURNED)
 _METHODS |= dict.fromkeys(WRITERS, _Fate.LOGGED)
 _LEVELS = {"debug", "info", "warning", "error", "exception", "critical", "log"}
-CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
+_CONTAINERS, _LOGGERS = (list, deque, dict, set), (logging.Logger, logging.LoggerAdapter)
 _Scope = ChainMap[str, Any]
 """The locals, the globals that a search watches, and the built-in names."""
 _Followed = tuple[tuple[CodeType, str], ...]
 """The variables through which a value has passed."""
 _VALUE = object()
 """Stands for the followed value among the arguments of a call."""
-NO_LOGS: list[int] = []
-"""The `id`s of the containers that handlers read, and may take a time from, in running searches."""
+_READ: list[int] = []
+"""The `id`s of the containers that `noting_read_containers` has found."""
 
 
 def is_logged(frame: FrameType | None = None) -> bool:
@@ -72,7 +74,27 @@ def is_log(name: str, value: Any, handlers: list[FunctionType]) -> bool:
         own = name if type(it.__globals__.get(owner)) is ModuleType else last
         for code in codes_of(it.__code__):
             fates.update(_fates_of(code, own, ChainMap({}, it.__globals__, it.__builtins__)))
-    return isinstance(value, (*CONTAINERS, int, float)) and fates == {_Fate.LOGGED}
+    return isinstance(value, (*_CONTAINERS, int, float)) and fates == {_Fate.LOGGED}
+
+
+@contextmanager
+def noting_read_containers(
+    variables: dict[str, Any], handlers: list[FunctionType]
+) -> Iterator[None]:
+    """Within the block, a value is not logged in a container from which `handlers` may take it."""
+    start = len(_READ)
+    containers = [it for it in variables.items() if isinstance(it[1], _CONTAINERS)]
+    try:
+        # One that is emptied into another is a log only until that turns out to be none.
+        while read := [
+            id(it)
+            for name, it in containers
+            if id(it) not in _READ and not is_log(name, it, handlers)
+        ]:
+            _READ.extend(read)
+        yield
+    finally:
+        del _READ[start:]
 
 
 def _fates_of(code: CodeType, name: str, scope: _Scope, seen: _Followed = ()) -> list[_Fate]:
@@ -151,9 +173,7 @@ def _in_call(path: list[str], arguments: Any, scope: _Scope, seen: _Followed) ->
     *owners, callee = accumulate([scope.get(path[0]), *path[1:]], _member)
     function = callee.func if isinstance(callee, functools.partial) else callee
     function = function.__func__ if isinstance(function, MethodType) else function
-    if any(function is it for it in (print, pprint.pprint, pprint.pp)) or _writes(
-        path, owners, scope
-    ):
+    if any(function is it for it in _PRINTERS) or _writes(path, owners, scope):
         return _Fate.LOGGED
     if type(function) is FunctionType and is_users_module(function.__module__):
         return _in_helper(function, _bound(callee, arguments), owners, scope, seen)
@@ -174,7 +194,7 @@ def _writes(path: list[str], owners: list[Any], scope: _Scope) -> bool:
     """Returns whether a path is the method by which an output or a global container logs."""
     if path[-1] in WRITERS:
         variable = None if path[0] in scope.maps[0] else scope.get(path[0])
-        return isinstance(variable, CONTAINERS) and id(variable) not in NO_LOGS
+        return isinstance(variable, _CONTAINERS) and id(variable) not in _READ
     owners = owners if path[-1] in _LEVELS else owners[-1:]
     return path == ["cx", "step"] or any(path[-1] in _logging_methods(it) for it in owners)
 

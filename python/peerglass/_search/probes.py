@@ -26,7 +26,7 @@ from weakref import WeakKeyDictionary
 
 from peerglass._native import Context
 from peerglass._scenario.unreached import codes_of
-from peerglass._search.logs import CONTAINERS, NO_LOGS, WRITERS, is_log, steps_of
+from peerglass._search.logs import WRITERS, is_log, noting_read_containers, steps_of
 from peerglass._search.result import Result
 from peerglass._search.system_inputs import Owner, Tables, unwatched_clocks, watching
 from peerglass._world.frames import is_users_module
@@ -34,8 +34,6 @@ from peerglass.protocol import Protocol
 
 _CHANNEL = "__peerglass_channel__"
 """The attribute of the grader's stand-in for a class, whose code is in the solution's process."""
-_THEIRS = "solution:"
-"""The prefix of that process's variables in a snapshot."""
 _CACHE, _TESTS = type(functools.cache(len)), ("IS_OP", "COMPARE_OP", "CONTAINS_OP")
 _CODE, _LOADS = Owner | ModuleType, ("LOAD_ATTR", "LOAD_METHOD")
 _MAX_HELD, _MAX_REACHED, _VERSIONS = 200, 50_000, count()
@@ -93,8 +91,7 @@ def shared_state(protocols: Classes) -> Snapshot:
 
     These are class attributes, globals, closures and defaults, also of the code in `used_by`.
     """
-    theirs = _ask_solution(protocols, "shared_state")
-    return _Used(protocols).snapshot() | {_THEIRS + name: it for name, it in dict(theirs).items()}
+    return _Used(protocols).snapshot()
 
 
 class _Used:
@@ -206,37 +203,36 @@ def _module_of(value: Any) -> str:
 def outside_inputs(
     old: Snapshot, protocols: Classes, result: Result | None = None, readers: Sequence[Any] = ()
 ) -> list[str]:
-    """Returns a gap for each variable that has changed, unless it is a log without `readers`.
-
-    The wrapper of a library may pass it the time or the `cx` through a global. If peers are run
-    again (`replays`), that tests whether they depend on more.
-    """
-    flags = bool(result and result.difference and result.probed), bool(result and result.replays)
-    theirs = {name.removeprefix(_THEIRS): it for name, it in old.items() if _THEIRS in name}
-    changed = changed_inputs(protocols, old, *flags, readers)
+    """Returns a gap for each of the `changed_inputs`."""
     return [
         f"`{name}` changed while handlers ran, is not part of a peer's state, and may be read: "
         "keep state in `self`, and draw random numbers from `cx`; a statistic can go in a list or "
         "a `Counter` if it is only printed, and no condition or invariant reads it"
-        for name in (*changed, *_ask_solution(protocols, "changed_inputs", theirs, *flags))
+        for name in changed_inputs(old, protocols, result, readers)
     ]
 
 
 def changed_inputs(
-    protocols: Classes, old: Snapshot, is_stateful: bool, replays: bool, readers: Sequence[Any] = ()
+    old: Snapshot, protocols: Classes, result: Result | None = None, readers: Sequence[Any] = ()
 ) -> list[str]:
-    """Returns the variables of this process for which `outside_inputs` has a gap."""
-    used, left = _Used(protocols), note_changes(protocols, old, is_stateful)
-    return [
-        name
-        for name, value in used.variables.items()
-        if (name in left or (isinstance(value, _CACHE) and _has_changed(value, used.modules)))
-        and not (replays and _is_time_or_cx(value))
-        and (not is_log(name, value, used.functions) or _may_read(readers, name, value))
-    ]
+    """Returns each variable that has changed, unless it is a log without `readers`.
+
+    The wrapper of a library may pass it the time or the `cx` through a global. If peers are run
+    again (`replays`), that tests whether they depend on more.
+    """
+    is_stateful = bool(result and result.difference and result.probed)
+    used, left = _Used(protocols), note_changes(old, protocols, is_stateful)
+    with noting_read_containers(used.variables, used.functions):
+        return [
+            name
+            for name, value in used.variables.items()
+            if name in left
+            and not (result and result.replays and _is_time_or_cx(value))
+            and (not is_log(name, value, used.functions) or _may_read(readers, name, value))
+        ]
 
 
-def note_changes(protocols: Classes, old: Snapshot, is_stateful: bool = False) -> set[str]:
+def note_changes(old: Snapshot, protocols: Classes, is_stateful: bool = False) -> set[str]:
     """Notes the changes since `old`, and returns the variables that are as handlers left them."""
     used = _Used(protocols)
     now, left = used.snapshot(), _LEFT_BEHIND.setdefault([*used.functions, Protocol][0], {})
@@ -244,31 +240,6 @@ def note_changes(protocols: Classes, old: Snapshot, is_stateful: bool = False) -
     caches = {name for name, it in used.variables.items() if isinstance(it, _CACHE)}
     left.update(it for it in now.items() - old.items() if is_stateful or it[0] not in caches)
     return {name for name, _ in now.items() & left.items()}
-
-
-def _has_changed(cache: Any, modules: set[str]) -> bool:
-    """Returns whether a mutable result in a cache differs from what its function returns."""
-
-    def contents(result: Any) -> str:  # without the addresses that a `repr` may show
-        rows = (parts(it, modules.__contains__) for it in _held(result, modules))
-        return repr([[it if isinstance(it, ATOMS) else type(it) for it in row] for row in rows])
-
-    *_, entries = (
-        it for it in gc.get_referents(cache) if type(it) is dict and it is not vars(cache)
-    )
-    for key in [] if cache.cache_parameters()["typed"] else [*entries][:_MAX_HELD]:
-        # A key has the arguments, and after an `object()` the keywords and their values in turn.
-        key = key if type(key) is tuple else (key,)
-        end = [*map(type, key), object].index(object)
-        with contextlib.suppress(Exception):  # An argument such as a `cx` has expired.
-            keywords = dict(zip(key[end + 1 :: 2], key[end + 2 :: 2], strict=True))
-            held = _held(result := cache(*key[:end], **keywords), modules)
-            is_mutable = any(isinstance(it, CONTAINERS) for it in held)
-            # Opening a file again could empty it.
-            if is_mutable and not any(isinstance(it, io.IOBase) for it in held):
-                if contents(result) != contents(cache.__wrapped__(*key[:end], **keywords)):
-                    return True
-    return False
 
 
 def _may_read(invariants: Iterable[Any], name: str, target: object) -> bool:
@@ -332,8 +303,11 @@ def _is_time_or_cx(value: Any) -> bool:
 
 
 @contextlib.contextmanager
-def system_inputs(protocols: Classes) -> Iterator[set[str]]:
-    """Yields a set that gets a gap for each clock and RNG of the system that the block reads."""
+def system_inputs(protocols: Classes, allows_globals: bool = False) -> Iterator[set[str]]:
+    """Yields a set that gets a gap for each clock and RNG of the system that the block reads.
+
+    With `allows_globals`, a time is logged even in a global container that handlers read.
+    """
     gaps, used, tables = set[str](), _Used(protocols), Tables()
     for owner, variables in used.owners.items():
         for name, value in variables.items():
@@ -344,11 +318,10 @@ def system_inputs(protocols: Classes) -> Iterator[set[str]]:
     with watching(used.owners, tables, gaps), contextlib.ExitStack() as stack:
         for name, value in _Used(protocols).variables.items():  # Now they hold the wrappers.
             gaps.update(unwatched_clocks(name, _held(value, used.modules)))
-            if isinstance(value, CONTAINERS) and not is_log(name, value, used.functions):
-                NO_LOGS.append(id(value))
-                stack.callback(NO_LOGS.remove, id(value))
+        if not allows_globals:
+            stack.enter_context(noting_read_containers(used.variables, used.functions))
         if request := remote(protocols):
-            _ask_solution(protocols, "watch")
+            request("watch", [it for it in _own_classes(protocols) if _CHANNEL in vars(it)])
             stack.callback(lambda: gaps.update(map(str, request("unwatch"))))
         yield gaps
 
@@ -364,12 +337,6 @@ def remote(protocols: Classes) -> Any:
     """Returns the function that makes a request of the solution's process, if they run there."""
     channels = (vars(of).get(_CHANNEL) for of in _own_classes(protocols))
     return next((it.request for it in channels if it is not None), None)
-
-
-def _ask_solution(protocols: Classes, operation: str, *arguments: Any) -> Any:
-    """Asks the solution's process about its classes among `protocols`, if there are any."""
-    theirs = [it for it in _own_classes(protocols) if _CHANNEL in vars(it)]
-    return remote(theirs)(operation, theirs, *arguments) if theirs else ()
 
 
 def _variables(owner: type | FunctionType) -> dict[str, Any]:

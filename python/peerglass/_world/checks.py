@@ -31,6 +31,8 @@ _CONDITION_NOT_AWAITED = (
 )
 _DISCARDED = "`{}` was called but never awaited: await it, or pass it to `asyncio.create_task`"
 _IGNORED = "a finalizer raises {}, which Python ignores: correct it, or check that in the test"
+_ORIGIN_FRAMES = 2
+"""The callers that a coroutine remembers. The first may be a decorator's wrapper."""
 _HOOK = "_warn_unawaited_coroutine"
 """The function of `warnings` to which Python passes a coroutine that it frees before its start."""
 
@@ -80,7 +82,7 @@ def noting_ignored(world: World) -> Iterator[None]:
     def note_coroutine(coroutine: Any) -> None:
         stack = (frame for frame, _ in traceback.walk_stack(sys._getframe()))
         dropper = next((it for it in stack if it.f_globals is not globals()), None)
-        if dropper and _is_discarding_result(dropper):
+        if dropper and _is_discarding(dropper, coroutine):
             gaps.add(_DISCARDED.format(coroutine.__qualname__))
 
     def note_and_report(raised: Any) -> None:
@@ -90,20 +92,28 @@ def noting_ignored(world: World) -> Iterator[None]:
         report(raised)
 
     hook = Patch(sys, "unraisablehook", report, note_and_report)
+    depth = sys.get_coroutine_origin_tracking_depth()
+    sys.set_coroutine_origin_tracking_depth(max(depth, _ORIGIN_FRAMES))
     gc.callbacks.append(note_phase)
     try:
         with _noting_unawaited(note_coroutine), patched([hook]):
             yield
     finally:
         gc.callbacks.remove(note_phase)
+        sys.set_coroutine_origin_tracking_depth(depth)
 
 
-def _is_discarding_result(frame: FrameType) -> bool:
-    """Tells a call without `await` from a cancellation or a crash, which also drop coroutines."""
-    return any(
-        it.offset == frame.f_lasti and it.opname == "POP_TOP" and before.opname.startswith("CALL")
-        for before, it in itertools.pairwise(dis.get_instructions(frame.f_code))
-    )
+def _is_discarding(frame: FrameType, coroutine: Any) -> bool:
+    """Returns whether a statement discards the coroutine that its own call has created.
+
+    A cancellation and a crash also drop coroutines, and so does `backlog.pop()` on purpose.
+    """
+    code = frame.f_code
+    for call, after in itertools.pairwise(dis.get_instructions(code)):
+        if after.offset == frame.f_lasti and after.opname == "POP_TOP" and call.positions:
+            place = code.co_filename, call.positions.lineno, code.co_name
+            return call.opname.startswith("CALL") and place in (coroutine.cr_origin or ())
+    return False
 
 
 def awaiting_conditions() -> AbstractContextManager[None]:

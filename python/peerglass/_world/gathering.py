@@ -103,6 +103,12 @@ class _Submitted(concurrent.futures.Future[Any]):
             self.source.exception()
         return error
 
+    def _get_snapshot(self) -> Any:
+        """`wrap_future` reads a future with this from Python 3.15 on."""
+        if self.source:
+            self.source.exception()
+        return super()._get_snapshot()  # pyright: ignore[reportAttributeAccessIssue]
+
 
 def _earlier_exception(gather: Any) -> BaseException | None:
     """Returns the exception with which a `gather` has ended, or one around it."""

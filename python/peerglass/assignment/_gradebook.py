@@ -147,6 +147,11 @@ def _about_tests(outcomes: list[Outcome]) -> list[str]:
     # Only this limit depends on the machine.
     if late := [it.test.name for it in outcomes if it.cause is Cause.TIMED_OUT]:
         notes.append(f"Out of time in {', '.join(late)}: grade again if the machine was busy.")
+    if names := sorted({f"`{name}`" for it in outcomes for name in it.unchecked}):
+        notes.append(
+            f"A search passed without covering {', '.join(names)}, which handlers change and may "
+            "read: check that the protocol keeps no state there."
+        )
     if len({it.says for it in outcomes}) == 1:
         # All tests fail alike if the file cannot be imported.
         notes += outcomes[0].says.splitlines()[:1]

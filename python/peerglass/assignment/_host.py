@@ -14,7 +14,7 @@ import os
 import random
 import sys
 from collections.abc import Callable, Collection, Iterable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from enum import Enum
 from pathlib import Path
 from types import FrameType, ModuleType
@@ -31,6 +31,9 @@ from peerglass.assignment._proxies import Handle
 from peerglass.assignment._values import Copied, Encoder, Kept, attributes
 from peerglass.protocol import MESSAGES, Protocol
 
+_ONLY_FOR_A_NOTE = suppress(Exception)
+"""A snapshot calls `repr` on a solution's globals. If that fails, it must cost no points."""
+
 
 class Host(Channel):
     """Serves a solution."""
@@ -46,6 +49,7 @@ class Host(Channel):
         self._watches: list[tuple[ExitStack, set[str]]] = []
         self._rngs: SearchRngs | None = None
         self._before_peers: dict[type[Protocol], probes.Snapshot] = {}
+        self._unchecked: set[str] = set()
         self.module = ModuleType("solution")
         self._requests = 0
         self._serving: int | None = None
@@ -110,7 +114,7 @@ class Host(Channel):
             self._check(owner)
             # A search takes its own snapshots, and replaces the aliases of clocks meanwhile.
             if not self._watches and owner not in self._before_peers:
-                self._before_peers[owner] = probes.shared_state([owner])
+                self._before_peers[owner] = _shared_state([owner])
         if type(target) is owner:
             return getattr(target, name)(*values, **keywords)
         # A subclass of the test calls `super()`.
@@ -124,13 +128,6 @@ class Host(Channel):
     def _do_drawn_from(self) -> list[str]:
         return self._rngs.drawn_from() if self._rngs else []
 
-    def _do_shared_state(self, protocols: list[type[Protocol]]) -> probes.Snapshot:
-        return probes.shared_state(protocols)
-
-    def _do_changed_inputs(self, protocols: list[type[Protocol]], *arguments: Any) -> list[str]:
-        self._note_changes()
-        return probes.changed_inputs(protocols, *arguments)
-
     def _note_changes(self) -> None:
         """Notes what peers have changed, before the test itself may change a setting.
 
@@ -138,12 +135,27 @@ class Host(Channel):
         """
         while self._before_peers:
             owner, old = self._before_peers.popitem()
-            probes.note_changes([owner], old)
+            with _ONLY_FOR_A_NOTE:
+                probes.note_changes(old, [owner])
+
+    def _note_unchecked(self, old: probes.Snapshot, protocols: probes.Classes) -> None:
+        with _ONLY_FOR_A_NOTE:
+            self._unchecked.update(probes.changed_inputs(old, protocols))
+
+    def _do_unchecked(self) -> list[str]:
+        """Returns the variables outside `self` that may have hidden a mistake from a search.
+
+        They are no gap, because nothing tells them from a memo or a counter for debugging.
+        """
+        return list(self._unchecked)
 
     def _do_watch(self, protocols: list[type[Protocol]]) -> None:
+        self._note_changes()
         watch, self._rngs = ExitStack(), SearchRngs(protocols)
         self._rngs.seed(0)
-        self._watches.append((watch, watch.enter_context(probes.system_inputs(protocols))))
+        watch.callback(self._note_unchecked, _shared_state(protocols), protocols)
+        gaps = watch.enter_context(probes.system_inputs(protocols, allows_globals=True))
+        self._watches.append((watch, gaps))
 
     def _do_unwatch(self) -> list[str]:
         watch, gaps = self._watches.pop()
@@ -188,6 +200,12 @@ class Host(Channel):
     def exit(self) -> NoReturn:  # pragma: no cover (a confined process cannot record coverage)
         """Ends the process without waiting for threads that the solution started."""
         os._exit(0)
+
+
+def _shared_state(protocols: probes.Classes) -> probes.Snapshot:
+    with _ONLY_FOR_A_NOTE:
+        return probes.shared_state(protocols)
+    return {}
 
 
 def _bound(function: Handle) -> Callable[..., Any]:

@@ -71,6 +71,8 @@ class Result:
     ids: list[tuple[str, str]] = field(default_factory=list)
     """Each ID that the test gave to `own_seed`, with the one that was used."""
     cause: Cause = Cause.OTHER
+    unchecked: list[str] = field(default_factory=list)
+    """The solution's variables outside `self` on which a search that passed may depend."""
 
     def __post_init__(self) -> None:
         self.cause = Cause(self.cause)  # It arrives as JSON.

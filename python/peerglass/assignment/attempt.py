@@ -74,6 +74,9 @@ def attempt(job: Job, scratch: Path, notebook: ModuleType | None = None) -> Resu
                         result.is_exposed = client.serve() != ["return", False]
                         solution = client.load()
                     session.run(solution, namespace, limited)
+                    if not session.failures:
+                        with limited():
+                            result.unchecked = [*map(str, client.request("unchecked"))]
     except (Exception, FatalError) as why:
         session.failures.append(_failure.of_test(why, namespace, folder))
     if overworked := is_overworked():

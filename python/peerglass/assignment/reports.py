@@ -12,10 +12,16 @@ from peerglass.assignment.task import BROKEN, FAILED, PASSED, Outcome
 
 Outcomes = Sequence[Outcome]
 
+_UNCHECKED = (
+    "Handlers change and may read variables outside `self`, which a search does not cover. This "
+    "costs no points, but real peers share no variables: keep the protocol's state in `self`."
+)
+"""It has no names, because a solution could make them of the inputs of a hidden test."""
+
 
 def text(outcomes: Outcomes) -> str:
     """Returns a report for the terminal: one line per test, and feedback for each failure."""
-    return _text(outcomes, _cap_note(outcomes), score(outcomes))
+    return _text(outcomes, _notes(outcomes), score(outcomes))
 
 
 def cell(outcomes: Outcomes, is_hidden: bool) -> tuple[str, float]:
@@ -44,6 +50,11 @@ def score(outcomes: Outcomes) -> float:
     """Returns the total points earned, after the cap for a violation of safety."""
     points, cap = sum(outcome.score for outcome in outcomes), _cap(outcomes)
     return points if cap is None else min(points, cap * worth(outcomes))
+
+
+def _notes(outcomes: Outcomes) -> str:
+    unchecked = _UNCHECKED if any(it.unchecked for it in outcomes) else ""
+    return "\n".join(filter(None, [unchecked, _cap_note(outcomes)]))
 
 
 def _cap_note(outcomes: Outcomes) -> str:
@@ -78,7 +89,7 @@ def gradescope(outcomes: Outcomes) -> str:
     ]
     # Gradescope takes the total from `score`, not from the tests.
     report = {"score": score(outcomes), "stdout_visibility": "hidden", "tests": tests}
-    return _json(report | ({"output": note} if (note := _cap_note(outcomes)) else {}))
+    return _json(report | ({"output": note} if (note := _notes(outcomes)) else {}))
 
 
 def gradescope_error(says: str) -> str:
@@ -97,9 +108,11 @@ def json_report(outcomes: Outcomes) -> str:
         }
         if outcome.says:
             call["longrepr"] = outcome.says
-        properties = [{"points": outcome.test.points}, {"score": outcome.score}]
+        properties: list[Any] = [{"points": outcome.test.points}, {"score": outcome.score}]
         if outcome.cap is not None:
             properties.append({"cap": outcome.cap})
+        if outcome.unchecked:
+            properties.append({"unchecked": outcome.unchecked})
         tests.append(
             {
                 "nodeid": outcome.test.nodeid.replace(HIDDEN, "test_hidden.py", 1),

@@ -74,6 +74,8 @@ class Outcome:
     """Each ID that the test gave to `own_seed`, with the one that was used."""
     cause: Cause = Cause.OTHER
     """The kind of failure."""
+    unchecked: tuple[str, ...] = ()
+    """The solution's variables outside `self` on which a search that passed may depend."""
 
     @property
     def name(self) -> str:
@@ -212,7 +214,8 @@ class Task:
     def _outcome(self, test: Test, result: Result, seconds: float) -> Outcome:
         ids = tuple((given, used) for given, used in result.ids)
         if result.has_passed:
-            return Outcome(test, PASSED, "", seconds, ids=ids)
+            unchecked = tuple(sorted(result.unchecked))
+            return Outcome(test, PASSED, "", seconds, ids=ids, unchecked=unchecked)
         if (reference := self.folder / REFERENCE).is_file():
             expected = self.run(reference, test)
             if not expected.has_passed and expected.key == result.key:
