@@ -137,11 +137,25 @@ impl Bin {
         self.last_change().is_some()
     }
 
+    /// Returns whether the operation of `journal` can be undone on the copy. One that is older than
+    /// the copy's directory has changed another, which had the same path.
+    pub(crate) fn can_take_back(&self, journal: &Journal) -> bool {
+        let created = |it: &Path| {
+            it.symlink_metadata()
+                .ok()
+                .filter(|it| it.is_dir())?
+                .created()
+                .ok()
+        };
+        let times = created(&journal.directory).zip(created(&self.copy));
+        journal.can_be_undone() && times.is_none_or(|(operation, copy)| operation >= copy)
+    }
+
     /// Returns the time of the last operation that is left to undo.
     pub(crate) fn last_change(&self) -> Option<SystemTime> {
         let operations = self.operations().into_iter();
         let mut journals = operations.flat_map(|it| Journal::read(it.1));
-        journals.find(Journal::can_be_undone)?.modified().ok()
+        journals.find(|it| self.can_take_back(it))?.modified().ok()
     }
 
     /// Keeps the operations from being undone, or only those later than `since`.
@@ -191,7 +205,7 @@ impl Bin {
             true => mark.steps,
             false => 0,
         };
-        (is_later && journal.can_be_undone()).then_some((journal, known))
+        (is_later && self.can_take_back(&journal)).then_some((journal, known))
     }
 
     /// Returns the numbers and directories of the operations, newest first.

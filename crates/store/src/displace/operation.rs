@@ -260,7 +260,8 @@ impl Operation {
     fn interrupted(&self) -> Option<Journal> {
         let (_, last) = self.bin.last()?;
         let is_undo = self.preface.contains(&Step::Final);
-        (!is_undo && last.can_be_undone() && !last.steps.contains(&Step::End)).then_some(last)
+        (!is_undo && self.bin.can_take_back(&last) && !last.steps.contains(&Step::End))
+            .then_some(last)
     }
 
     fn journal(&mut self) -> io::Result<&mut Journal> {

@@ -96,10 +96,6 @@ impl Update {
             self.record.save()?;
         }
         self.operation.check_room(self.record.intents.keys())?;
-        // A copy that was only emptied has kept its identity, and keeps its history.
-        if self.record.identity.is_none() {
-            self.operation.close_history()?;
-        }
         let (obstacles, others) = gone
             .difference(&moved)
             .partition(|it| self.is_in_the_way(it));

@@ -1,4 +1,4 @@
-//! The record of a copy that is *away*, as on an unplugged disk, when a download goes to its path.
+//! The record of a copy that is *away*, as on an unplugged disk, while its path gets a download.
 //!
 //! It is set aside under the copy's identity. With the record of its successor, a copy that returns
 //! would count the versions that it has missed as the user's edits.
@@ -10,19 +10,10 @@ use std::path::{Path, PathBuf};
 use super::record::Record;
 use super::records::Records;
 use crate::displace::Bin;
-use crate::platform::lasting_identity;
 
 const EXTENSION: &str = "away";
 /// The maximum number of such records. Most are of copies that were deleted.
 const MAX_RECORDS: usize = 16;
-
-impl Record {
-    /// Returns whether the destination is neither the copy, nor a duplicate of it.
-    pub(super) fn is_away(&self) -> bool {
-        self.root.is_some_and(|it| !self.is_of(&it))
-            && self.identity != lasting_identity(&self.destination)
-    }
-}
 
 impl Records {
     /// Saves `record` for the return of its copy, if possible.
@@ -37,6 +28,12 @@ impl Records {
         for file in all.iter().skip(MAX_RECORDS) {
             let _ = fs::remove_file(file);
         }
+    }
+
+    /// Returns whether a `record` that was set aside describes the files at `out` no worse than the
+    /// present one. FAT gives a copy another identity at each mount, and sometimes an earlier one.
+    pub(super) fn fits(&self, record: &Record, out: &Path) -> bool {
+        record.unchanged_files(out).count() >= self.load(out).unchanged_files(out).count()
     }
 
     /// Makes a `record` that was set aside that of `out`. No bin moves, because the one at the old

@@ -174,6 +174,12 @@ impl Record {
         self.save()
     }
 
+    /// Returns the files that `copy` has as they were when they were last recorded.
+    pub(super) fn unchanged_files(&self, copy: &Path) -> impl Iterator<Item = &PathBuf> {
+        let files = self.cached.iter();
+        files.filter_map(move |(path, it)| it.is_current(&under(copy, path)).then_some(path))
+    }
+
     pub(super) fn saved_at(&self) -> Option<SystemTime> {
         self.file.metadata().and_then(|it| it.modified()).ok()
     }

@@ -59,7 +59,7 @@ impl Records {
         self.follow(out);
         self.follow_renames(Header::read(self.empty(out).file));
         let mut record = self.load(out);
-        if record.is_away() {
+        if record.identity != lasting_identity(&record.destination) {
             self.set_aside(&record);
             // What is saved from now on is of the new copy.
             record.identity = None;
@@ -142,7 +142,10 @@ impl Records {
         let (last, identity) = (Header::read(here.file), lasting_identity(&here.destination));
         let is_other = last.as_ref().is_none_or(|it| it.identity != identity);
         let returned = identity.filter(|_| is_other).map(|it| self.aside(&it));
-        returned.and_then(Header::read).or(last)?.root
+        match returned.and_then(Record::read) {
+            Some(returned) if self.fits(&returned, &here.destination) => returned.root,
+            _ => last?.root,
+        }
     }
 
     /// Makes `bin` known to [`Records::prune`], although its copy may be no download.
@@ -189,6 +192,7 @@ impl Records {
         });
         // A record that was set aside for a download that failed may be outdated.
         let gone = gone.filter_map(Header::load);
+        let gone = gone.filter(|it| !is_set_aside(&it.file) || self.fits(it, &here.destination));
         match gone.min_by_key(|it| is_set_aside(&it.file)) {
             None if !here.file.exists() => {
                 misfiled(&here.destination, headers).max_by_key(Record::saved_at)
@@ -273,8 +277,5 @@ pub(super) fn misfiled(copy: &Path, headers: &[Header]) -> impl Iterator<Item = 
     };
     let records = headers.iter().filter(is_misfiled).filter_map(Header::load);
     // The path may have been another copy before it became a link.
-    records.filter(|record| {
-        let mut files = record.cached.iter();
-        files.any(|(path, it)| it.is_current(&under(copy, path)))
-    })
+    records.filter(|it| it.unchanged_files(copy).next().is_some())
 }

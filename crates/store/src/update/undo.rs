@@ -133,7 +133,7 @@ fn last_to_undo(bin: &Bin) -> Result<Option<Journal>, StorageError> {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             read => read.doing("read", &file)?,
         };
-        if journal.can_be_undone() {
+        if bin.can_take_back(&journal) {
             return Ok(Some(journal));
         }
     }

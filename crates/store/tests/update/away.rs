@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use peerglass_store::update::Change;
@@ -108,7 +108,14 @@ fn the_update_of_a_copy_is_not_undone_on_its_successor() {
     let second = term.publish();
     term.update(second);
     let first = term.take_away("first");
-    fs::create_dir(&term.out).unwrap();
+    // The clock of files advances in ticks.
+    let created = |path: &Path| path.metadata().unwrap().created().unwrap();
+    let operation = created(&term.out.with_file_name(".out.peerglass-bin/1"));
+    while !term.out.exists() || created(&term.out) == operation {
+        let _ = fs::remove_dir(&term.out);
+        fs::create_dir(&term.out).unwrap();
+    }
+    assert!(term.undo().is_none());
     term.update(second);
     let successor = term.take_away("successor");
     fs::rename(first, &term.out).unwrap();
@@ -116,6 +123,38 @@ fn the_update_of_a_copy_is_not_undone_on_its_successor() {
     term.take_away("first");
     fs::rename(successor, &term.out).unwrap();
     assert!(term.undo().is_none());
+}
+
+#[test]
+fn a_copy_gets_what_its_duplicate_has_got_in_its_place() {
+    let term = Term::with(&["task"]);
+    let away = term.take_away("away");
+    write(&term.out, "task", "task");
+    write(&term.sender(), "task", "the second");
+    let second = term.publish();
+    assert_eq!(changes(&term.update(second)), [("task", Change::Replaced)]);
+    term.take_away("duplicate");
+    fs::rename(away, &term.out).unwrap();
+    assert_eq!(changes(&term.update(second)), [("task", Change::Replaced)]);
+}
+
+#[test]
+fn a_record_that_was_set_aside_yields_to_one_that_knows_the_files() {
+    let term = Term::with(&["task"]);
+    // As on FAT, the same files are in a directory with another identity, and then with the first.
+    let away = term.take_away("away");
+    fs::create_dir(&term.out).unwrap();
+    fs::rename(away.join("task"), term.out.join("task")).unwrap();
+    write(&term.sender(), "week/task", "the second");
+    term.update(term.publish());
+    let other = term.take_away("other");
+    for name in ["task", "week"] {
+        fs::rename(other.join(name), away.join(name)).unwrap();
+    }
+    fs::rename(away, &term.out).unwrap();
+    write(&term.sender(), "week/task", "the third");
+    let updated = term.update(term.publish());
+    assert_eq!(changes(&updated), [("week/task", Change::Replaced)]);
 }
 
 #[test]
