@@ -75,6 +75,14 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
         assert_eq!(home.text(&format!("{folder}a")), "answer");
         assert_eq!(said.contains("may not match"), is_misplaced);
     }
+    home.run(&["store", "course/key"]).fine();
+    for (what, out, is_misplaced) in [("key", "course/key", false), ("./key", "course/old", true)] {
+        let said = home
+            .run(&["retrieve", what, "--overwrite", "-o", out])
+            .fine()
+            .err;
+        assert_eq!(said.contains("may not match"), is_misplaced);
+    }
     home.write("other/sheet", "another");
     home.run(&["store", "other/sheet"]).fine();
     home.shell("cd course && peerglass retrieve sheet -o ../sheet")
@@ -86,6 +94,9 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
     assert_eq!(tree(&home.path("share")).len(), 1);
     home.run(&["retrieve", "./course", "-o", "by path"]).fine();
     assert_eq!(tree(&home.path("by path")).len(), 1);
+    std::fs::remove_file(home.path("course/sheet")).unwrap();
+    home.shell("cd course && peerglass retrieve sheet").end();
+    assert!(!home.path("course/sheet").exists() || home.text("course/sheet") == "sheet");
     node.interrupt().fine();
 }
 
@@ -272,4 +283,20 @@ fn any_command_narrows_a_data_directory_that_others_can_read() {
     // A home directory that is used as the data directory keeps its mode.
     home.run(&["list", "--data-dir", "."]).fine();
     assert_eq!((mode(""), mode("index.redb")), (0o755, 0o600));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_retrieval_that_fills_its_disk_does_not_promise_to_resume() {
+    use crate::full_disk::{Small, WHY};
+    let home = Home::new();
+    let usb = home.path("usb");
+    let Some(_disk) = Small::mount(&usb, 256) else {
+        return test_support::skip(WHY);
+    };
+    home.file("album/video", 1_500_000);
+    home.run(&["store", "album"]).fine();
+    let failed = home.run(&["retrieve", "album", "-o", "usb/album"]);
+    assert!(!failed.err.contains("resumes"), "{failed:?}");
+    failed.fails(1, &["is full"]);
 }

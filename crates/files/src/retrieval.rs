@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 use peerglass_store::disk::{Root, RootKind};
 use peerglass_store::export::{Found, look, resolve};
 use peerglass_store::update::{Bin, Mark, Records};
-use peerglass_store::{Cid, DiskStore, DownloadError, ParityError, parse_cid};
+use peerglass_store::{Cid, DiskStore, DownloadError, ParityError, StorageError, parse_cid};
 use serde::{Deserialize, Serialize};
 
 use crate::bins::{notice, report_rescues};
@@ -77,11 +77,15 @@ fn warn_of_patterns(dir: &DataDir, what: &Path, out: &Path) {
     let folders = folders
         .map(|it| it.0.path())
         .filter(|it| out.starts_with(it));
-    if let Some(folder) = folders.max()
-        && let Ok(subpath) = out.strip_prefix(&folder)
-        && split_name(what).is_some_and(|(_, inside)| inside != subpath)
-        && !out.starts_with(resolved(dir.path()))
-    {
+    let Some(folder) = folders.max() else {
+        return;
+    };
+    let subpath = out.strip_prefix(&folder).unwrap_or(&out);
+    let is_from_whole = split_name(what).is_some_and(|(_, inside)| inside == subpath);
+    // A copy with the folder's name is of the whole folder, and not of one of its entries.
+    let is_from_part =
+        (what == subpath || resolved(what) == out) && subpath.file_name() != folder.file_name();
+    if !is_from_whole && !is_from_part && !out.starts_with(resolved(dir.path())) {
         dir.reporter.warn(format_args!(
             "the patterns of {} may not match the files at their new path, {}: move the private \
              ones away before you share that folder again",
@@ -117,14 +121,16 @@ fn find_named(
         .ancestors()
         .nth(typed.components().count())
         .map(resolved);
-    let is_around = |it: &Root| {
-        it.kind != RootKind::Pinned
-            && directory
-                .iter()
-                .any(|at| at.starts_with(resolved(&it.path)))
+    let has_it = |share: &Root| {
+        let below = directory
+            .as_ref()?
+            .strip_prefix(resolved(&share.path))
+            .ok()?;
+        entry_of(store, share, &below.join(typed), doing).ok()
     };
     // Inside a share, the path of one of its entries means that entry.
-    let is_shared_entry = located.exists() && roots.iter().any(is_around);
+    let mut shares = roots.iter().filter(|it| it.kind != RootKind::Pinned);
+    let is_shared_entry = shares.any(|it| has_it(it).is_some());
     match parse_cid(first) {
         Ok(cid) => roots.retain(|it| it.cid == cid),
         Err(_) => {
@@ -218,6 +224,14 @@ pub(crate) fn copy_out(
     let retrieved = retrieved.map_err(|why| {
         if let ParityError::Download(DownloadError::OutputExists(path)) = &why {
             let why = output_exists(path, is_directory, overwrite);
+            return Error::new(Code::Failed, doing(), why);
+        }
+        // The error's own text says that a download resumes.
+        if let ParityError::Download(DownloadError::Storage(StorageError::Full { .. })) = &why {
+            let why = format!(
+                "the disk of {} is full: free some space there, or choose another disk",
+                name(&out)
+            );
             return Error::new(Code::Failed, doing(), why);
         }
         let advice = match is_directory && !matches!(why, ParityError::Storage(_)) {

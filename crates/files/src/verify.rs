@@ -147,7 +147,7 @@ pub(crate) struct Target {
     pub(crate) root: Root,
     /// The path inside the root to which the operation is restricted. It starts with `root.path`.
     pub(crate) within: Option<PathBuf>,
-    /// Whether the user has named it. The path of another entry of its name does not count.
+    /// Whether the user has named it. The path of another file of its name does not count.
     pub(crate) is_named: bool,
 }
 
@@ -204,7 +204,7 @@ pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>,
             found.push(Target {
                 root: root.clone(),
                 within: within.map(|below| root.path.join(below)),
-                is_named: Some(root.cid) == cid || is_at(root) || !path.exists(),
+                is_named: Some(root.cid) == cid || is_at(root) || !path.is_file(),
             });
         }
     }

@@ -172,7 +172,7 @@ fn scrub_line(last: &Value) -> Option<String> {
     let files = count(last["files"].as_u64()?, "file");
     Some(match last["damaged"].as_array()?.len() as u64 {
         0 => format!(
-            "checked {ago} ago: {files}, {}, all whole",
+            "checked {ago} ago: {files}, {}, no damage",
             HumanBytes(last["bytes"].as_u64()?)
         ),
         damaged => format!(

@@ -319,8 +319,9 @@ fn the_files_of_a_disk_that_is_not_mounted_have_not_been_deleted() {
         update(&teacher, &pupil, "course");
         assert_eq!(pupil.read("course/sheet"), week.as_bytes());
         assert_eq!(pupil.read("course/videos/1"), b"video");
+        teacher.write("course/videos/.DS_Store", "");
     }
-    fs::remove_dir(&videos).unwrap();
+    fs::remove_dir_all(&videos).unwrap();
     share(&teacher, &["course"]).fine();
     update(&teacher, &pupil, "course");
     assert!(tree(&pupil.path("course")) == tree(&teacher.path("course")));

@@ -36,8 +36,10 @@ pub(super) fn raise(
             word(out)
         );
         let advice = match doubt {
-            Doubt::OtherName => format!("choose the name that it should follow, {repeat}"),
-            Doubt::OtherSender | Doubt::OtherFolder => {
+            Doubt::OtherName | Doubt::OtherSender => {
+                format!("choose the name that it should follow, {repeat}")
+            }
+            Doubt::OtherFolder => {
                 format!("wait for a version from the earlier source. To change over, {repeat}")
             }
             _ => format!("wait for the next version. To take this one, {repeat}"),

@@ -292,13 +292,16 @@ impl<'a> Writer<'a> {
         below.chain([Some(1)]).sum()
     }
 
-    /// Returns whether a disk was mounted at `directory` inside the share, and has left it empty.
-    /// If the whole share is empty, followers notice that themselves.
+    /// Returns whether a disk was mounted at `directory` inside the share, and has left it empty
+    /// but for files such as `.DS_Store`. If the whole share is empty, followers notice that.
     fn lacks_disk(&self, directory: &Path) -> bool {
         let known = || self.known.find(&self.store.inner.index, directory);
+        let is_hidden = |entry: std::io::Result<fs::DirEntry>| {
+            entry.is_ok_and(|it| it.file_name().as_encoded_bytes().starts_with(b"."))
+        };
         self.share.is_some_and(|top| top != directory)
             && known().is_some_and(|(_, it)| it.is_mount_point)
-            && fs::read_dir(directory).is_ok_and(|mut all| all.next().is_none())
+            && fs::read_dir(directory).is_ok_and(|mut all| all.all(is_hidden))
             && !is_mount_point(directory)
     }
 
