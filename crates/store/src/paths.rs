@@ -110,6 +110,17 @@ pub fn is_mount_point(path: &Path) -> bool {
     is_directory(path) && path.parent().is_none_or(|up| disk_of(up) != disk_of(path))
 }
 
+/// Returns whether `directory` is as a disk leaves its mount point: empty, but for files such as
+/// `.DS_Store`.
+pub(crate) fn is_bare(directory: &Path) -> bool {
+    let is_hidden = |entry: io::Result<fs::DirEntry>| {
+        entry.is_ok_and(|it| it.file_name().as_encoded_bytes().starts_with(b"."))
+    };
+    is_directory(directory)
+        && fs::read_dir(directory).is_ok_and(|mut all| all.all(is_hidden))
+        && !is_mount_point(directory)
+}
+
 /// Returns whether the entry `name` of `directory` belongs to the file system, and not to a user.
 #[must_use]
 pub fn is_system_entry(directory: &Path, name: &OsStr) -> bool {

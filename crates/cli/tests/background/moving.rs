@@ -356,6 +356,37 @@ fn a_bind_mount_of_the_same_disk_is_a_disk_of_its_own() {
 
 #[cfg(target_os = "linux")]
 #[test]
+fn an_update_writes_nothing_where_the_receivers_disk_would_hide_it() {
+    use crate::full_disk::{Small, WHY};
+    let (teacher, pupil) = (Home::new(), Home::new());
+    if Small::mount(&teacher.path("probe"), 64).is_none() {
+        return test_support::skip(WHY);
+    }
+    teacher.write("course/week/task", "task");
+    let (_daemon, shared) = publish_to(&teacher, &pupil);
+    pupil.fetch(&shared, "course");
+    let (week, disk) = (pupil.path("course/week"), pupil.path("disk"));
+    rename(&week, &disk).unwrap();
+    fs::create_dir(&week).unwrap();
+    let mounted = Small::bind(&disk, &week);
+    update(&teacher, &pupil, "course");
+    drop(mounted);
+    assert!(
+        !update(&teacher, &pupil, "course")
+            .out
+            .contains("you deleted")
+    );
+    teacher.write("course/week/task", "the second task");
+    let shared = share(&teacher, &["course"]).fine().json();
+    let get = ["get", "--update", field(&shared, "ticket"), "-o", "course"];
+    run(&pupil, &get).fails(1, &["remove its empty folder"]);
+    fs::remove_dir(&week).unwrap();
+    run(&pupil, &get).fine();
+    assert_eq!(pupil.text("course/week/task"), "the second task");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
 fn a_part_on_another_disk_is_not_referred_to_the_copy_around_it() {
     use crate::full_disk::{Small, WHY};
     let (teacher, pupil) = (Home::new(), Home::new());

@@ -16,7 +16,7 @@ use crate::cid::RAW;
 use crate::download::part_path;
 use crate::hash::Block;
 use crate::import::{Excludes, Progress, import_path, import_reader, write_directory};
-use crate::paths::is_mount_point;
+use crate::paths::is_bare;
 use crate::platform::identity;
 use crate::unixfs::Entry;
 use crate::{
@@ -292,17 +292,13 @@ impl<'a> Writer<'a> {
         below.chain([Some(1)]).sum()
     }
 
-    /// Returns whether a disk was mounted at `directory` inside the share, and has left it empty
-    /// but for files such as `.DS_Store`. If the whole share is empty, followers notice that.
+    /// Returns whether a disk was mounted at `directory` inside the share, and has left it empty.
+    /// If the whole share is empty, followers notice that themselves.
     fn lacks_disk(&self, directory: &Path) -> bool {
         let known = || self.known.find(&self.store.inner.index, directory);
-        let is_hidden = |entry: std::io::Result<fs::DirEntry>| {
-            entry.is_ok_and(|it| it.file_name().as_encoded_bytes().starts_with(b"."))
-        };
         self.share.is_some_and(|top| top != directory)
             && known().is_some_and(|(_, it)| it.is_mount_point)
-            && fs::read_dir(directory).is_ok_and(|mut all| all.all(is_hidden))
-            && !is_mount_point(directory)
+            && is_bare(directory)
     }
 
     /// Buffers a block that the store itself will hold.

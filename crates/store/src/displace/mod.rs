@@ -137,37 +137,32 @@ impl Bin {
         self.last_change().is_some()
     }
 
-    /// Returns whether the operation of `journal` can be undone on the copy. One that is older than
-    /// the copy's directory has changed another, which had the same path.
-    pub(crate) fn can_take_back(&self, journal: &Journal) -> bool {
-        let created = |it: &Path| {
-            it.symlink_metadata()
-                .ok()
-                .filter(|it| it.is_dir())?
-                .created()
-                .ok()
-        };
-        let times = created(&journal.directory).zip(created(&self.copy));
-        journal.can_be_undone() && times.is_none_or(|(operation, copy)| operation >= copy)
-    }
-
     /// Returns the time of the last operation that is left to undo.
     pub(crate) fn last_change(&self) -> Option<SystemTime> {
         let operations = self.operations().into_iter();
         let mut journals = operations.flat_map(|it| Journal::read(it.1));
-        journals.find(|it| self.can_take_back(it))?.modified().ok()
+        journals.find(Journal::can_be_undone)?.modified().ok()
     }
 
-    /// Keeps the operations from being undone, or only those later than `since`.
-    pub(crate) fn close_history(&self, since: Option<SystemTime>) -> Result<(), StorageError> {
-        let journals = self
-            .operations()
-            .into_iter()
-            .flat_map(|it| Journal::read(it.1));
-        let is_later = |it: &Journal| since.is_none() || it.modified().ok() > since;
-        for mut journal in journals.filter(|it| it.can_be_undone() && is_later(it)) {
-            let closed = journal.close_with(&Step::Final);
-            closed.doing("write", &journal.directory)?;
+    /// Keeps the operations up to `mark` from being undone.
+    pub(crate) fn close_until(&self, mark: Mark) -> Result<(), StorageError> {
+        self.close(|number, _| number <= mark.operation)
+    }
+
+    /// Keeps the operations after `time` from being undone.
+    pub(crate) fn close_after(&self, time: Option<SystemTime>) -> Result<(), StorageError> {
+        self.close(|_, journal| journal.modified().ok() > time)
+    }
+
+    fn close(&self, is_chosen: impl Fn(u64, &Journal) -> bool) -> Result<(), StorageError> {
+        for (number, directory) in self.operations() {
+            if let Ok(mut journal) = Journal::read(directory)
+                && journal.can_be_undone()
+                && is_chosen(number, &journal)
+            {
+                let closed = journal.close_with(&Step::Final);
+                closed.doing("write", &journal.directory)?;
+            }
         }
         Ok(())
     }
@@ -205,7 +200,7 @@ impl Bin {
             true => mark.steps,
             false => 0,
         };
-        (is_later && self.can_take_back(&journal)).then_some((journal, known))
+        (is_later && journal.can_be_undone()).then_some((journal, known))
     }
 
     /// Returns the numbers and directories of the operations, newest first.

@@ -74,7 +74,7 @@ impl Operation {
     /// Keeps the operations on a deleted copy from being undone on the new one at its path.
     pub(crate) fn close_history(&self) -> Result<(), StorageError> {
         match self.was_vacant {
-            true => self.bin.close_history(None),
+            true => self.bin.close(|_, _| true),
             false => Ok(()),
         }
     }
@@ -260,8 +260,7 @@ impl Operation {
     fn interrupted(&self) -> Option<Journal> {
         let (_, last) = self.bin.last()?;
         let is_undo = self.preface.contains(&Step::Final);
-        (!is_undo && self.bin.can_take_back(&last) && !last.steps.contains(&Step::End))
-            .then_some(last)
+        (!is_undo && last.can_be_undone() && !last.steps.contains(&Step::End)).then_some(last)
     }
 
     fn journal(&mut self) -> io::Result<&mut Journal> {

@@ -12,6 +12,7 @@ use super::plan::{Update, UpdateError};
 use super::record::is_within;
 use super::repositories::{is_git_index, repository_of};
 use super::scan::{KnownContent, matches_entry};
+use crate::displace::Bin;
 use crate::download::{LeftOut, Reason, keep_restrictions, merge_mode, part_path};
 use crate::error::IoContext;
 use crate::paths::{disk_of, exists, is_directory, is_reachable, under, with_suffix};
@@ -92,6 +93,10 @@ impl Update {
         let new = |path: &PathBuf| (path.clone(), self.tree.entries.get(path).cloned());
         let intents = gone.iter().map(|path| (path.clone(), None));
         self.record.intents = intents.chain(wanted.keys().map(new)).collect();
+        if self.record.is_succeeded {
+            let bin = Bin::of(&self.out);
+            bin.close_until(bin.mark())?;
+        }
         if !self.record.intents.is_empty() {
             self.record.save()?;
         }
@@ -193,6 +198,9 @@ impl Update {
 
     /// Puts an entry in place, from the download or from the old path `source`.
     fn place(&mut self, subpath: &Path, source: Option<&Path>) -> io::Result<()> {
+        if self.lacks_disk(subpath) {
+            return Err(ErrorKind::CrossesDevices.into());
+        }
         let entry = self.tree.entries[subpath].clone();
         let mut above: Vec<&Path> = subpath.ancestors().skip(1).collect();
         while let Some(directory) = above.pop() {

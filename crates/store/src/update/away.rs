@@ -10,14 +10,30 @@ use std::path::{Path, PathBuf};
 use super::record::Record;
 use super::records::Records;
 use crate::displace::Bin;
+use crate::platform::lasting_identity;
 
 const EXTENSION: &str = "away";
 /// The maximum number of such records. Most are of copies that were deleted.
 const MAX_RECORDS: usize = 16;
 
 impl Records {
+    /// Returns `record` for what is at its destination now, and sets it aside if that is another
+    /// copy.
+    pub(super) fn hand_over(&self, mut record: Record) -> Record {
+        let path = &record.destination;
+        if record.identity.is_some() && record.identity != lasting_identity(path) {
+            record.is_succeeded = record.root.is_some_and(|it| !record.is_of(&it));
+            // An editor saves a single file as a new one.
+            if record.is_succeeded || path.is_dir() {
+                self.set_aside(&record);
+                record.identity = None;
+            }
+        }
+        record
+    }
+
     /// Saves `record` for the return of its copy, if possible.
-    pub(super) fn set_aside(&self, record: &Record) {
+    fn set_aside(&self, record: &Record) {
         let Some(identity) = &record.identity else {
             return;
         };
@@ -40,7 +56,7 @@ impl Records {
     /// path may be the successor's.
     pub(super) fn bring_back(&self, record: Record, out: &Path) {
         // If both copies have had the same bin, the later changes were not made to this one.
-        if Bin::of(out).close_history(record.saved_at()).is_ok() {
+        if Bin::of(out).close_after(record.saved_at()).is_ok() {
             self.set_aside(&self.load(out));
             self.refile(record, out);
         }

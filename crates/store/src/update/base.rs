@@ -20,6 +20,9 @@ impl Record {
     /// `mark`, or the last operation before it has no base.
     pub fn add_to_bin(&self, tree: &Tree, mark: Mark) -> Result<(), StorageError> {
         let bin = Bin::of(&self.destination);
+        if self.is_succeeded {
+            bin.close_until(mark)?;
+        }
         // An earlier attempt may have been killed between its renames and this call.
         let unrecorded = || {
             let last = bin.last_since(Mark::default());

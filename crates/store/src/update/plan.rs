@@ -21,7 +21,7 @@ use crate::download::plan::Selection;
 use crate::download::{ListingCache, Reason, canonical, is_same_entry, part_path};
 use crate::error::IoContext;
 use crate::own::is_reserved;
-use crate::paths::{is_reachable, joined, under};
+use crate::paths::{is_bare, is_mount_point, is_reachable, joined, under};
 use crate::platform::names::is_storable;
 use crate::tree::Tree;
 use crate::{Cid, DiskStore, DownloadError, StorageError};
@@ -108,6 +108,8 @@ pub struct Update {
     pub(super) gone: BTreeSet<PathBuf>,
     pub(super) changes: BTreeMap<PathBuf, Change>,
     pub(super) left_out: BTreeMap<PathBuf, Reason>,
+    /// The subfolders whose disks are not mounted.
+    unmounted: Vec<PathBuf>,
     scope: Option<Scope>,
 }
 
@@ -147,6 +149,7 @@ impl Update {
             gone: BTreeSet::new(),
             changes: BTreeMap::new(),
             left_out: BTreeMap::new(),
+            unmounted: Vec::new(),
             scope: None,
         };
         update.record.restore_leftovers(&update.origin);
@@ -162,6 +165,7 @@ impl Update {
         );
         drop(cached);
         let mut scan = scan.ok_or(UpdateError::Cancelled)?;
+        update.find_mounts(&scan);
         update.recover(&mut scan);
         update.operation.preface = vec![update.record.base_for(&update.tree)];
         let repositories = update.changed_repositories(&mut scan);
@@ -224,6 +228,24 @@ impl Update {
         }
     }
 
+    fn find_mounts(&mut self, scan: &Scan) {
+        let earlier = std::mem::take(&mut self.record.mounts).into_iter();
+        self.unmounted = earlier.filter(|it| is_bare(&self.out.join(it))).collect();
+        let folders = scan
+            .found
+            .iter()
+            .filter(|it| matches!(it.1, Found::Directory));
+        let mounts = folders.map(|it| it.0);
+        let mounts =
+            mounts.filter(|it| it.parent().is_some() && is_mount_point(&self.out.join(it)));
+        self.record.mounts = mounts.chain(&self.unmounted).cloned().collect();
+    }
+
+    /// Returns whether `subpath` is on a disk that is not mounted. That disk would hide a new file.
+    pub(super) fn lacks_disk(&self, subpath: &Path) -> bool {
+        self.unmounted.iter().any(|it| subpath.starts_with(it))
+    }
+
     /// Updates the base with the steps that an interrupted update completed.
     fn recover(&mut self, scan: &mut Scan) {
         let base = &mut self.record.entries;
@@ -260,7 +282,8 @@ impl Update {
 
     /// Reports that the receiver's change at `path` stays, unless that is known of an ancestor.
     fn keep(&mut self, path: &Path, scan: &Scan) {
-        if !path.ancestors().any(|up| self.changes.contains_key(up)) && !is_git_index(path) {
+        let is_known = path.ancestors().any(|up| self.changes.contains_key(up));
+        if !is_known && !is_git_index(path) && !self.lacks_disk(path) {
             let change = match scan.found.contains_key(path) {
                 true => Change::Kept,
                 false => Change::Deleted,

@@ -9,6 +9,7 @@
 //!                                    4: published name; 5: identity of the destination;
 //!                                    6: path in the share
 //!                       9  leftover  as an entry
+//!                      10  mount     1: path
 //! ```
 
 use std::collections::BTreeMap;
@@ -97,6 +98,9 @@ impl Record {
         }
         for (path, entry) in &self.leftovers {
             put(9, &encode_entry(path, Some(entry)))?;
+        }
+        for path in &self.mounts {
+            put(10, &encode_entry(path, None))?;
         }
         Ok(())
     }
@@ -202,6 +206,7 @@ impl Record {
                 (self.origin.name, self.origin.part) = (text(4), text(6));
             }
             9 => drop(self.leftovers.insert(path()?, fields.entry()?)),
+            10 => drop(self.mounts.insert(path()?)),
             _ => {}
         }
         Some(())

@@ -58,13 +58,7 @@ impl Records {
     pub fn claim(&self, out: &Path) -> Record {
         self.follow(out);
         self.follow_renames(Header::read(self.empty(out).file));
-        let mut record = self.load(out);
-        if record.identity != lasting_identity(&record.destination) {
-            self.set_aside(&record);
-            // What is saved from now on is of the new copy.
-            record.identity = None;
-        }
-        record
+        self.hand_over(self.load(out))
     }
 
     /// Brings the bin of a copy that was moved to `out` there. Returns whether it has taken the
@@ -135,7 +129,8 @@ impl Records {
         }
     }
 
-    /// Returns the version that was last delivered to `out`, without reading the whole record.
+    /// Returns the version that was last delivered to the copy at `out`. Unless that has just
+    /// returned, only the header of its record is read.
     #[must_use]
     pub fn version(&self, out: &Path) -> Option<Cid> {
         let here = self.empty(out);

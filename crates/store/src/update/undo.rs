@@ -133,7 +133,7 @@ fn last_to_undo(bin: &Bin) -> Result<Option<Journal>, StorageError> {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             read => read.doing("read", &file)?,
         };
-        if bin.can_take_back(&journal) {
+        if journal.can_be_undone() {
             return Ok(Some(journal));
         }
     }

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::UNIX_EPOCH;
 
 use peerglass_store::update::Change;
@@ -108,14 +108,7 @@ fn the_update_of_a_copy_is_not_undone_on_its_successor() {
     let second = term.publish();
     term.update(second);
     let first = term.take_away("first");
-    // The clock of files advances in ticks.
-    let created = |path: &Path| path.metadata().unwrap().created().unwrap();
-    let operation = created(&term.out.with_file_name(".out.peerglass-bin/1"));
-    while !term.out.exists() || created(&term.out) == operation {
-        let _ = fs::remove_dir(&term.out);
-        fs::create_dir(&term.out).unwrap();
-    }
-    assert!(term.undo().is_none());
+    fs::create_dir(&term.out).unwrap();
     term.update(second);
     let successor = term.take_away("successor");
     fs::rename(first, &term.out).unwrap();
@@ -123,6 +116,24 @@ fn the_update_of_a_copy_is_not_undone_on_its_successor() {
     term.take_away("first");
     fs::rename(successor, &term.out).unwrap();
     assert!(term.undo().is_none());
+}
+
+#[test]
+fn the_update_of_a_copy_is_not_undone_in_an_occupied_folder_that_takes_its_place() {
+    for is_update in [false, true] {
+        let term = Term::with(&["task"]);
+        write(&term.sender(), "task", "the second");
+        let second = term.publish();
+        term.update(second);
+        term.take_away("first");
+        write(&term.out, "mine", "mine");
+        match is_update {
+            true => drop(term.update(second)),
+            false => term.download(second),
+        }
+        term.undo().unwrap();
+        assert!(term.undo().is_none() && !term.out.join("task").exists());
+    }
 }
 
 #[test]
