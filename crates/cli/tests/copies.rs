@@ -73,7 +73,7 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
             .fine()
             .err;
         assert_eq!(home.text(&format!("{folder}a")), "answer");
-        assert_eq!(said.contains("may not match"), is_misplaced);
+        assert_eq!(said.contains("do not exclude"), is_misplaced);
     }
     home.run(&["store", "course/key"]).fine();
     for (what, out, is_misplaced) in [("key", "course/key", false), ("./key", "course/old", true)] {
@@ -81,22 +81,20 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
             .run(&["retrieve", what, "--overwrite", "-o", out])
             .fine()
             .err;
-        assert_eq!(said.contains("may not match"), is_misplaced);
+        assert_eq!(said.contains("do not exclude"), is_misplaced);
     }
     home.write("other/sheet", "another");
     home.run(&["store", "other/sheet"]).fine();
-    home.shell("cd course && peerglass retrieve sheet -o ../sheet")
-        .end()
-        .fine();
-    assert_eq!(home.text("sheet"), "sheet");
     home.run(&["retrieve", field(&shared, "cid"), "-o", "share"])
         .fine();
     assert_eq!(tree(&home.path("share")).len(), 1);
     home.run(&["retrieve", "./course", "-o", "by path"]).fine();
     assert_eq!(tree(&home.path("by path")).len(), 1);
     std::fs::remove_file(home.path("course/sheet")).unwrap();
-    home.shell("cd course && peerglass retrieve sheet").end();
-    assert!(!home.path("course/sheet").exists() || home.text("course/sheet") == "sheet");
+    home.shell("cd course && peerglass retrieve sheet")
+        .end()
+        .fine();
+    assert_eq!(home.text("course/sheet"), "sheet");
     node.interrupt().fine();
 }
 

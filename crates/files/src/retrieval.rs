@@ -16,6 +16,7 @@ use crate::copies::dispatch;
 use crate::data_dir::DataDir;
 use crate::error::{Code, Error, While};
 use crate::output_paths::{is_folder, make_folder, output_exists};
+use crate::patterns::excluder;
 use crate::raw_path::RawPath;
 use crate::requests::{Request, UNREADABLE};
 use crate::saved::Saved;
@@ -69,26 +70,22 @@ pub(crate) fn retrieve(
 /// Warns if `what` is now at another path in a folder with exclude patterns. A stored copy has the
 /// excluded files too, and the patterns may match them only at their own paths.
 fn warn_of_patterns(dir: &DataDir, what: &Path, out: &Path) {
-    let (saved, out) = (
-        Saved::new(dir.path()).read().unwrap_or_default(),
-        resolved(out),
-    );
-    let folders = saved.excludes.iter().filter(|it| !it.1.is_empty());
-    let folders = folders
-        .map(|it| it.0.path())
-        .filter(|it| out.starts_with(it));
-    let Some(folder) = folders.max() else {
-        return;
-    };
-    let subpath = out.strip_prefix(&folder).unwrap_or(&out);
-    let is_from_whole = split_name(what).is_some_and(|(_, inside)| inside == subpath);
-    // A copy with the folder's name is of the whole folder, and not of one of its entries.
-    let is_from_part =
-        (what == subpath || resolved(what) == out) && subpath.file_name() != folder.file_name();
-    if !is_from_whole && !is_from_part && !out.starts_with(resolved(dir.path())) {
+    let saved = Saved::new(dir.path()).read().unwrap_or_default();
+    let out = resolved(out);
+    let folders = saved
+        .excludes
+        .iter()
+        .map(|(folder, it)| (folder.path(), it));
+    let above = folders.filter(|(folder, it)| !it.is_empty() && out.starts_with(folder));
+    if let Some((folder, patterns)) = above.max()
+        && let Ok(excludes) = excluder(&folder, patterns)
+        && !out.ancestors().any(|it| excludes(it, it.is_dir()))
+        && split_name(what).is_none_or(|(_, inside)| folder.join(inside) != out)
+        && !out.starts_with(resolved(dir.path()))
+    {
         dir.reporter.warn(format_args!(
-            "the patterns of {} may not match the files at their new path, {}: move the private \
-             ones away before you share that folder again",
+            "the patterns of {} do not exclude {}: if it has anything private, move that away \
+             before you share the folder again",
             name(&folder),
             name(&out)
         ));
@@ -227,10 +224,10 @@ pub(crate) fn copy_out(
             return Error::new(Code::Failed, doing(), why);
         }
         // The error's own text says that a download resumes.
-        if let ParityError::Download(DownloadError::Storage(StorageError::Full { .. })) = &why {
+        if let ParityError::Download(DownloadError::Storage(StorageError::Full { path })) = &why {
             let why = format!(
-                "the disk of {} is full: free some space there, or choose another disk",
-                name(&out)
+                "the disk is full: free some space for {}, or choose another disk",
+                name(path)
             );
             return Error::new(Code::Failed, doing(), why);
         }

@@ -204,7 +204,10 @@ pub(crate) fn select(store: &DiskStore, what: &[RawPath]) -> Result<Vec<Target>,
             found.push(Target {
                 root: root.clone(),
                 within: within.map(|below| root.path.join(below)),
-                is_named: Some(root.cid) == cid || is_at(root) || !path.is_file(),
+                is_named: Some(root.cid) == cid
+                    || is_at(root)
+                    || !path.exists()
+                    || path.is_dir() && !root.path.is_file(),
             });
         }
     }
