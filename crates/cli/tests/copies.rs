@@ -65,7 +65,8 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
         "--network=private",
     ]);
     home.run(&["store", "course"]).fine();
-    home.run(&["retrieve", "course", "-o", "copy"]).fine();
+    let said = home.run(&["retrieve", "course", "-o", "copy"]).fine().err;
+    assert!(said.contains("does not get the patterns"), "{said}");
     assert!(tree(&home.path("copy")) == tree(&home.path("course")));
     for (folder, is_misplaced) in [("./", false), ("course/key/", false), ("course/", true)] {
         let said = home
@@ -76,7 +77,11 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
         assert_eq!(said.contains("do not exclude"), is_misplaced);
     }
     home.run(&["store", "course/key"]).fine();
-    for (what, out, is_misplaced) in [("key", "course/key", false), ("./key", "course/old", true)] {
+    for (what, out, is_misplaced) in [
+        ("key", "course/key", false),
+        ("./key", "course/old", true),
+        ("key", "course", true),
+    ] {
         let said = home
             .run(&["retrieve", what, "--overwrite", "-o", out])
             .fine()

@@ -151,6 +151,22 @@ fn sharing_again_names_a_corrupt_file_and_keeps_it_repairable() {
 }
 
 #[test]
+fn naming_a_missing_file_that_was_not_shared_says_so() {
+    let home = Home::new();
+    home.write("album/photo", "photo");
+    share(&home, &["--parity", "album"], 2);
+    assert!(
+        home.out(&["repair", "album/diary"])
+            .contains("was not shared")
+    );
+    assert!(
+        !home
+            .out(&["repair", "album/photo"])
+            .contains("was not shared")
+    );
+}
+
+#[test]
 fn naming_another_file_of_the_same_name_reverts_no_edit() {
     let home = Home::new();
     home.write("shared/notes", "old");

@@ -4,6 +4,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use peerglass_core::plain::one_line;
 use peerglass_store::disk::{Root, RootKind};
 use peerglass_store::export::{Found, look, resolve};
 use peerglass_store::update::{Bin, Mark, Records};
@@ -63,33 +64,42 @@ pub(crate) fn retrieve(
     }
     let records = Records::new(dir.path());
     report_rescues(&Bin::of(out), Mark::default(), &records, &dir.reporter);
-    warn_of_patterns(dir, what, out);
+    if let Some(warning) = patterns_warning(dir, what, out) {
+        dir.reporter.warn(warning);
+    }
     Ok(retrieved)
 }
 
-/// Warns if `what` is now at another path in a folder with exclude patterns. A stored copy has the
-/// excluded files too, and the patterns may match them only at their own paths.
-fn warn_of_patterns(dir: &DataDir, what: &Path, out: &Path) {
-    let saved = Saved::new(dir.path()).read().unwrap_or_default();
-    let out = resolved(out);
-    let folders = saved
-        .excludes
-        .iter()
-        .map(|(folder, it)| (folder.path(), it));
-    let above = folders.filter(|(folder, it)| !it.is_empty() && out.starts_with(folder));
-    if let Some((folder, patterns)) = above.max()
-        && let Ok(excludes) = excluder(&folder, patterns)
-        && !out.ancestors().any(|it| excludes(it, it.is_dir()))
-        && split_name(what).is_none_or(|(_, inside)| folder.join(inside) != out)
-        && !out.starts_with(resolved(dir.path()))
-    {
-        dir.reporter.warn(format_args!(
-            "the patterns of {} do not exclude {}: if it has anything private, move that away \
-             before you share the folder again",
-            name(&folder),
-            name(&out)
-        ));
+/// Returns a warning if a later share may disclose what was retrieved to `out`. A stored copy has
+/// the files that a share excludes too, and the patterns apply only at their own paths.
+fn patterns_warning(dir: &DataDir, what: &Path, out: &Path) -> Option<String> {
+    let out = Some(resolved(out)).filter(|it| !it.starts_with(resolved(dir.path())))?;
+    let mut saved = Saved::new(dir.path()).read().ok()?.excludes;
+    saved.retain(|(_, patterns)| !patterns.is_empty());
+    let folders = saved.iter().map(|(folder, it)| (folder.path(), it));
+    let (copy, inside) = split_name(what).unwrap_or(("", what));
+    let above = folders.clone().filter(|it| out.starts_with(&it.0));
+    if let Some((folder, patterns)) = above.max() {
+        let excludes = excluder(&folder, patterns).ok()?;
+        let is_excluded = out.ancestors().any(|it| excludes(it, it.is_dir()));
+        let is_in_place = folder.file_name() == Some(copy.as_ref()) && folder.join(inside) == out;
+        return (!is_excluded && !is_in_place).then(|| {
+            format!(
+                "the patterns of {} do not exclude {}: if it has anything private, move that away \
+                 before you share the folder again",
+                name(&folder),
+                name(&out)
+            )
+        });
     }
+    let mut namesakes = folders.filter(|it| out.is_dir() && it.0.file_name() == what.file_name());
+    let (folder, patterns) = namesakes.next_back()?;
+    Some(format!(
+        "{} does not get the patterns of {} ({}): if you share it, give an --exclude for each",
+        name(&out),
+        name(&folder),
+        one_line(patterns.join(", "))
+    ))
 }
 
 /// Splits a relative `path` into its first name and the rest.

@@ -1,9 +1,10 @@
 //! Verification: reads what the stores hold, and reports what no longer matches its CID.
 
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use peerglass_store::disk::{Root, RootKind};
+use peerglass_store::export::{ExportError, resolve};
 use peerglass_store::parity::{self, Damaged, Report};
 use peerglass_store::{DiskStore, parse_cid};
 use serde::{Deserialize, Serialize};
@@ -152,6 +153,18 @@ pub(crate) struct Target {
 }
 
 impl Target {
+    /// Returns whether the root is known to have no entry at the path `within` it.
+    pub(crate) fn lacks_entry(&self, store: &DiskStore) -> bool {
+        let subpath = self
+            .within
+            .as_ref()
+            .and_then(|it| it.strip_prefix(&self.root.path).ok());
+        subpath.and_then(Path::to_str).is_some_and(|it| {
+            let found = resolve(store, &self.root.cid, &it.replace(MAIN_SEPARATOR, "/"));
+            matches!(found, Err(ExportError::NoEntry { .. }))
+        })
+    }
+
     /// Returns the damaged files within the target.
     pub(crate) fn damaged<'a>(&'a self, report: &'a Report) -> impl Iterator<Item = &'a Damaged> {
         let damaged = report.damaged.iter();

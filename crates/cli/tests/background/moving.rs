@@ -371,15 +371,12 @@ fn an_update_writes_nothing_where_the_receivers_disk_would_hide_it() {
     let mounted = Small::bind(&disk, &week);
     update(&teacher, &pupil, "course");
     drop(mounted);
-    assert!(
-        !update(&teacher, &pupil, "course")
-            .out
-            .contains("you deleted")
-    );
+    let updated = update(&teacher, &pupil, "course");
+    assert!(updated.err.contains("is not mounted") && !updated.out.contains("you deleted"));
     teacher.write("course/week/task", "the second task");
     let shared = share(&teacher, &["course"]).fine().json();
     let get = ["get", "--update", field(&shared, "ticket"), "-o", "course"];
-    run(&pupil, &get).fails(1, &["remove its empty folder"]);
+    run(&pupil, &get).fails(1, &["remove its folder"]);
     fs::remove_dir(&week).unwrap();
     run(&pupil, &get).fine();
     assert_eq!(pupil.text("course/week/task"), "the second task");

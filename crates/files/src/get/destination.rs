@@ -245,6 +245,13 @@ impl Policy {
             if is_unrecorded {
                 doubt::report_unrecorded(&out, is_related, &records, &reporter);
             }
+            for folder in update.unmounted() {
+                reporter.warn(format_args!(
+                    "{} is not compared, because its disk is not mounted: mount it, or remove the \
+                     folder if that disk is gone for good",
+                    name(&out.join(folder))
+                ));
+            }
             if let Some(doubt) = update.doubt() {
                 doubt::raise(doubt, &out, is_unattended, &reporter)?;
             }

@@ -12,8 +12,8 @@ use tokio::task::JoinHandle;
 use super::{Kept, KeptState, Record};
 
 const REPLACED: &str = "the copy has other content, from another `get` or from before it was away: \
-                        repeating `get --keep` restores the kept version. If a `get` has replaced \
-                        files, `peerglass undo` puts them back";
+                        repeating `get --keep` brings it to the kept version, and keeps your \
+                        changes. If a `get` has replaced files, `peerglass undo` puts them back";
 
 /// The time without a new block after which a download says that it is stalled.
 const STALL: Duration = Duration::from_secs(30);

@@ -52,7 +52,11 @@ pub(crate) async fn repair_store(
     let mut unrepaired = Vec::new();
     let mut repaired = Vec::new();
     let mut repaired_roots = Vec::new();
-    let mut shares = blocking(move || select(&store_handle, &what)).await?;
+    let choose = move || {
+        let shares = select(&store_handle, &what)?;
+        Ok((unknown_files(&store_handle, &shares), shares))
+    };
+    let (unknown, mut shares) = blocking(choose).await?;
     // If several versions of a file are damaged, the newest is restored.
     shares.sort_by_key(|target| Reverse(target.root.when));
     let mut files = BTreeSet::new();
@@ -98,8 +102,23 @@ pub(crate) async fn repair_store(
     LastCheck::forget(store.dir(), repaired.iter().map(String::as_str));
     // A file that one share could not repair may have been repaired from another.
     unrepaired.retain(|repair| !files.contains(Path::new(&repair.path)));
-    unrepaired.extend(lost_blocks);
+    unrepaired.extend(lost_blocks.into_iter().chain(unknown));
     Ok(unrepaired)
+}
+
+/// Reports the named paths that are missing and in none of the shares around them. It blocks.
+fn unknown_files(store: &DiskStore, targets: &[Target]) -> Vec<Repair> {
+    let mut paths = BTreeSet::from_iter(targets.iter().filter_map(|it| it.within.as_ref()));
+    paths.retain(|path| {
+        let mut around = targets.iter().filter(|it| it.within.as_ref() == Some(path));
+        path.symlink_metadata().is_err() && around.all(|it| it.lacks_entry(store))
+    });
+    let why = "it was not shared: check the path, or `retrieve` it if you have stored it";
+    Vec::from_iter(
+        paths
+            .iter()
+            .map(|it| Repair::new(it, RepairState::Left, why)),
+    )
 }
 
 /// Removes shares that were created from a file while it was corrupt: after the repair, their CIDs

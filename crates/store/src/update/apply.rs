@@ -95,7 +95,7 @@ impl Update {
         self.record.intents = intents.chain(wanted.keys().map(new)).collect();
         if self.record.is_succeeded {
             let bin = Bin::of(&self.out);
-            bin.close_until(bin.mark())?;
+            bin.close_downloads(bin.mark())?;
         }
         if !self.record.intents.is_empty() {
             self.record.save()?;
@@ -179,6 +179,7 @@ impl Update {
 
     /// Removes an entry that the sender has removed, unless the receiver has changed it.
     fn remove(&mut self, subpath: &Path) -> io::Result<()> {
+        self.check_disk(subpath)?;
         let path = under(&self.out, subpath);
         if is_reachable(&self.out, subpath) && exists(&path)? {
             if self.record.entries[subpath].is_directory() {
@@ -198,9 +199,7 @@ impl Update {
 
     /// Puts an entry in place, from the download or from the old path `source`.
     fn place(&mut self, subpath: &Path, source: Option<&Path>) -> io::Result<()> {
-        if self.lacks_disk(subpath) {
-            return Err(ErrorKind::CrossesDevices.into());
-        }
+        self.check_disk(subpath)?;
         let entry = self.tree.entries[subpath].clone();
         let mut above: Vec<&Path> = subpath.ancestors().skip(1).collect();
         while let Some(directory) = above.pop() {
@@ -241,6 +240,14 @@ impl Update {
         }
         self.record.entries.insert(subpath.to_owned(), entry);
         Ok(())
+    }
+
+    /// Fails as a rename would if the disk of `subpath` were mounted.
+    fn check_disk(&self, subpath: &Path) -> io::Result<()> {
+        match self.lacks_disk(subpath) {
+            true => Err(ErrorKind::CrossesDevices.into()),
+            false => Ok(()),
+        }
     }
 
     /// Returns whether the new content is at `subpath` already, as when a copy above or below was

@@ -18,7 +18,7 @@ const MAX_RECORDS: usize = 16;
 
 impl Records {
     /// Returns `record` for what is at its destination now, and sets it aside if that is another
-    /// copy.
+    /// folder, or nothing.
     pub(super) fn hand_over(&self, mut record: Record) -> Record {
         let path = &record.destination;
         if record.identity.is_some() && record.identity != lasting_identity(path) {
@@ -27,6 +27,7 @@ impl Records {
             if record.is_succeeded || path.is_dir() {
                 self.set_aside(&record);
                 record.identity = None;
+                record.mounts.clear();
             }
         }
         record

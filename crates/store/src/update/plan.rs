@@ -186,6 +186,12 @@ impl Update {
         self.tree.root
     }
 
+    /// Returns the subfolders of the copy whose disks are not mounted.
+    #[must_use]
+    pub fn unmounted(&self) -> &[PathBuf] {
+        &self.unmounted
+    }
+
     /// Returns the output and the scope of a download of the root, if anything has to be written.
     /// The download must be allowed to overwrite.
     #[must_use]

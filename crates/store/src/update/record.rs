@@ -24,7 +24,7 @@ pub struct Record {
     pub(super) destination: PathBuf,
     /// What identifies the destination after it was renamed.
     pub(super) identity: Option<Vec<u8>>,
-    /// Whether a copy with none of the entries has taken the destination. The earlier operations in
+    /// Whether a copy with none of the entries has taken the destination. The earlier downloads in
     /// the bin are not of that one. It is not saved.
     pub(super) is_succeeded: bool,
     /// The subfolders on which the last update saw a disk, or has missed one.
