@@ -65,8 +65,16 @@ fn a_stored_copy_is_retrieved_although_its_path_is_shared_without_some_files() {
         "--network=private",
     ]);
     home.run(&["store", "course"]).fine();
+    home.write("next/course/exam", "exam");
+    home.run(&[
+        "share",
+        "next/course",
+        "--exclude=exam",
+        "--network=private",
+    ])
+    .fine();
     let said = home.run(&["retrieve", "course", "-o", "copy"]).fine().err;
-    assert!(said.contains("does not get the patterns"), "{said}");
+    assert!(said.contains("(key)") && said.contains("(exam)"), "{said}");
     assert!(tree(&home.path("copy")) == tree(&home.path("course")));
     for (folder, is_misplaced) in [("./", false), ("course/key/", false), ("course/", true)] {
         let said = home
@@ -134,7 +142,8 @@ fn intact_files_of_a_damaged_folder_can_be_retrieved() {
     let mut all = tree(&blocks).into_iter();
     let (block, _) = all.find(|(_, bytes)| lost.starts_with(bytes)).unwrap();
     std::fs::remove_file(blocks.join(block)).unwrap();
-    home.run(&["retrieve", "album"]).fails(1, &["NAME/FILE"]);
+    home.run(&["retrieve", "album"])
+        .fails(1, &["NAME/FILE", "store the original"]);
     home.run(&["retrieve", "album/in/kept"]).fine();
     assert!(home.read("kept") == kept);
 }

@@ -155,6 +155,14 @@ fn naming_a_missing_file_that_was_not_shared_says_so() {
     let home = Home::new();
     home.write("album/photo", "photo");
     share(&home, &["--parity", "album"], 2);
+    home.write("album/late", "late");
+    share(&home, &["--parity", "album/late"], 2);
+    std::fs::remove_file(home.path("album/late")).unwrap();
+    assert!(
+        !home
+            .out(&["repair", "album/late"])
+            .contains("was not shared")
+    );
     assert!(
         home.out(&["repair", "album/diary"])
             .contains("was not shared")

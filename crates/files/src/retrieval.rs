@@ -85,21 +85,26 @@ fn patterns_warning(dir: &DataDir, what: &Path, out: &Path) -> Option<String> {
         let is_in_place = folder.file_name() == Some(copy.as_ref()) && folder.join(inside) == out;
         return (!is_excluded && !is_in_place).then(|| {
             format!(
-                "the patterns of {} do not exclude {}: if it has anything private, move that away \
-                 before you share the folder again",
+                "the patterns of {} do not exclude all that is now at {}: move anything private \
+                 away before you share the folder again",
                 name(&folder),
                 name(&out)
             )
         });
     }
-    let mut namesakes = folders.filter(|it| out.is_dir() && it.0.file_name() == what.file_name());
-    let (folder, patterns) = namesakes.next_back()?;
-    Some(format!(
-        "{} does not get the patterns of {} ({}): if you share it, give an --exclude for each",
-        name(&out),
-        name(&folder),
-        one_line(patterns.join(", "))
-    ))
+    // A copy does not record its folder, so any of that name may be it.
+    let namesakes = folders.filter(|it| out.is_dir() && it.0.file_name() == what.file_name());
+    let shown = |(folder, patterns): (PathBuf, &Vec<String>)| {
+        format!("{} ({})", name(&folder), one_line(patterns.join(", ")))
+    };
+    let namesakes = Vec::from_iter(namesakes.map(shown));
+    (!namesakes.is_empty()).then(|| {
+        format!(
+            "{} does not get the patterns of {}: if you share it, give an --exclude for each",
+            name(&out),
+            namesakes.join(" or ")
+        )
+    })
 }
 
 /// Splits a relative `path` into its first name and the rest.
@@ -244,6 +249,14 @@ pub(crate) fn copy_out(
         let advice = match is_directory && !matches!(why, ParityError::Storage(_)) {
             true => ". An intact file can be retrieved separately: add its path, as in NAME/FILE",
             false => "",
+        };
+        let why = match why {
+            // No peer has a stored copy, although the error says to fetch it.
+            ParityError::None if root.kind == RootKind::Pinned => {
+                "the copy is damaged, and has no parity: store the original again, with --parity"
+                    .to_owned()
+            }
+            why => why.to_string(),
         };
         Error::new(Code::Failed, doing(), format!("{why}{advice}"))
     })?;

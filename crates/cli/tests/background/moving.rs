@@ -376,7 +376,7 @@ fn an_update_writes_nothing_where_the_receivers_disk_would_hide_it() {
     teacher.write("course/week/task", "the second task");
     let shared = share(&teacher, &["course"]).fine().json();
     let get = ["get", "--update", field(&shared, "ticket"), "-o", "course"];
-    run(&pupil, &get).fails(1, &["remove its folder"]);
+    run(&pupil, &get).fails(1, &["move its folder away"]);
     fs::remove_dir(&week).unwrap();
     run(&pupil, &get).fine();
     assert_eq!(pupil.text("course/week/task"), "the second task");

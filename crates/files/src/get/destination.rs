@@ -247,8 +247,8 @@ impl Policy {
             }
             for folder in update.unmounted() {
                 reporter.warn(format_args!(
-                    "{} is not compared, because its disk is not mounted: mount it, or remove the \
-                     folder if that disk is gone for good",
+                    "{} is not compared, because its disk is not mounted: mount it, or move the \
+                     folder away if that disk is gone for good",
                     name(&out.join(folder))
                 ));
             }

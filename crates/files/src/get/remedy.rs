@@ -110,7 +110,7 @@ fn remedy(entry: &download::LeftOut, overwrite: bool) -> &'static str {
         Reason::Refused(_) if entry.why == Reason::other_disk() => {
             "fetch the folder that is another disk by itself, while that is mounted: add its PATH \
              and `--update -o FOLDER`. If the sender has removed such an entry, move it away \
-             yourself. If the disk is gone for good, remove its folder"
+             yourself. If the disk is gone for good, move its folder away"
         }
         Reason::Refused(_) if entry.why == Reason::changed_meanwhile() => "run the command again",
         Reason::Refused(_) if is_read_only(&entry.path) => CLEAR_READ_ONLY,

@@ -106,11 +106,12 @@ pub(crate) async fn repair_store(
     Ok(unrepaired)
 }
 
-/// Reports the named paths that are missing and in none of the shares around them. It blocks.
+/// Reports the named paths that are missing and in none of the shares at or above them. It blocks.
 fn unknown_files(store: &DiskStore, targets: &[Target]) -> Vec<Repair> {
     let mut paths = BTreeSet::from_iter(targets.iter().filter_map(|it| it.within.as_ref()));
     paths.retain(|path| {
-        let mut around = targets.iter().filter(|it| it.within.as_ref() == Some(path));
+        let is_for_it = |it: &&Target| it.within.as_ref().unwrap_or(&it.root.path) == *path;
+        let mut around = targets.iter().filter(is_for_it);
         path.symlink_metadata().is_err() && around.all(|it| it.lacks_entry(store))
     });
     let why = "it was not shared: check the path, or `retrieve` it if you have stored it";

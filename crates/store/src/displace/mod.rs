@@ -144,14 +144,9 @@ impl Bin {
         journals.find(Journal::can_be_undone)?.modified().ok()
     }
 
-    /// Keeps the last download before `mark`, and all that is older, from being undone.
-    pub(crate) fn close_downloads(&self, mark: Mark) -> Result<(), StorageError> {
-        let has_base = |it: Journal| it.steps.iter().any(|it| matches!(it, Step::Base(_)));
-        let mut earlier = self.operations().into_iter();
-        let last = earlier.find(|(number, directory)| {
-            *number <= mark.operation && Journal::read(directory.clone()).is_ok_and(has_base)
-        });
-        self.close(|number, _| last.as_ref().is_some_and(|last| number <= last.0))
+    /// Keeps the operations up to `mark` from being undone.
+    pub(crate) fn close_until(&self, mark: Mark) -> Result<(), StorageError> {
+        self.close(|number, _| number <= mark.operation)
     }
 
     /// Keeps the operations after `time` from being undone.

@@ -95,7 +95,7 @@ impl Update {
         self.record.intents = intents.chain(wanted.keys().map(new)).collect();
         if self.record.is_succeeded {
             let bin = Bin::of(&self.out);
-            bin.close_downloads(bin.mark())?;
+            bin.close_until(bin.mark())?;
         }
         if !self.record.intents.is_empty() {
             self.record.save()?;

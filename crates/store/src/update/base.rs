@@ -21,7 +21,7 @@ impl Record {
     pub fn add_to_bin(&self, tree: &Tree, mark: Mark) -> Result<(), StorageError> {
         let bin = Bin::of(&self.destination);
         if self.is_succeeded {
-            bin.close_downloads(mark)?;
+            bin.close_until(mark)?;
         }
         // An earlier attempt may have been killed between its renames and this call.
         let unrecorded = || {

@@ -24,8 +24,8 @@ pub struct Record {
     pub(super) destination: PathBuf,
     /// What identifies the destination after it was renamed.
     pub(super) identity: Option<Vec<u8>>,
-    /// Whether a copy with none of the entries has taken the destination. The earlier downloads in
-    /// the bin are not of that one. It is not saved.
+    /// Whether a copy with none of the entries has taken the destination. The earlier operations in
+    /// the bin may not be of that one. It is not saved.
     pub(super) is_succeeded: bool,
     /// The subfolders on which the last update saw a disk, or has missed one.
     pub(super) mounts: BTreeSet<PathBuf>,
