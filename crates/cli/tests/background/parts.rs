@@ -561,6 +561,37 @@ fn an_earlier_update_of_a_part_does_not_take_a_restored_file_for_the_senders() {
 }
 
 #[test]
+fn an_undone_version_is_held_although_one_of_its_files_is_fetched() {
+    for flag in ["--overwrite", "--update"] {
+        let (teacher, pupil) = (Home::new(), Home::new());
+        teacher.write("course/task", "task");
+        let (_daemon, _) = publish_to(&teacher, &pupil);
+        let keeper = node(&pupil, &[]);
+        keep(&pupil, &["teacher/course", "-o", "course"]).fine();
+        wait_until_complete(&pupil);
+        for file in ["course/sheet", "course/task"] {
+            teacher.write(file, "the second week");
+        }
+        let shared = share(&teacher, &["course", "--publish"]).fine().json();
+        until("the version has arrived", || {
+            let kept = &kept(&pupil)[0];
+            kept["cid"] == shared["cid"] && kept["state"] == "complete"
+        });
+        pupil.run(&["undo", "course"]).fine();
+        keeper.interrupt().fine();
+        let ticket = field(&shared, "ticket");
+        run(&pupil, &["get", ticket, "task", "-o", "course/", flag]).fine();
+        let _keeper = node(&pupil, &[]);
+        until("the daemon has decided", || {
+            let kept = &kept(&pupil)[0];
+            kept["state"] == "complete" || kept["problem"].to_string().contains("undone")
+        });
+        assert_eq!(pupil.text("course/task"), "the second week");
+        assert_eq!(pupil.text("course/sheet"), "week 1");
+    }
+}
+
+#[test]
 fn an_undone_version_is_held_although_an_ordinary_download_had_begun_it() {
     let (teacher, pupil) = (Home::new(), Home::new());
     let (_daemon, first) = publish_to(&teacher, &pupil);

@@ -167,8 +167,13 @@ impl Record {
             self.origin = origin;
         }
         self.origin.part = part;
-        self.undone
-            .take_if(|it| *it == tree.root || self.root != Some(tree.root));
+        // To fetch some files of a version that was undone is not to ask for all of it again.
+        let is_outside =
+            |(path, it): (&PathBuf, &Arc<Entry>)| !it.is_directory() && !tree.covers(path, it);
+        self.undone.take_if(|it| match *it == tree.root {
+            true => !self.entries.iter().any(is_outside),
+            false => self.root != Some(tree.root),
+        });
         self.leftovers
             .retain(|path, _| !self.entries.contains_key(path));
         self.originals
