@@ -584,8 +584,9 @@ fn an_undone_version_is_held_although_one_of_its_files_is_fetched() {
         let _keeper = node(&pupil, &[]);
         until("the daemon has decided", || {
             let kept = &kept(&pupil)[0];
-            kept["state"] == "complete" || kept["problem"].to_string().contains("undone")
+            kept["state"] == "complete" || kept["problem"].is_string()
         });
+        assert!(field(&kept(&pupil)[0], "problem").contains("undone"));
         assert_eq!(pupil.text("course/task"), "the second week");
         assert_eq!(pupil.text("course/sheet"), "week 1");
     }

@@ -160,6 +160,7 @@ impl Record {
         let is_mixed =
             tree.filter.is_some() && self.root.is_some() && self.origin.part != origin.part;
         let part = origin.part.clone().filter(|_| !is_mixed);
+        let is_followed = origin.name.is_some();
         if origin.folder.is_some() || origin.sender.is_some() && is_news {
             if !origin.is_same_source(&self.origin) {
                 self.leftovers.clear();
@@ -167,11 +168,12 @@ impl Record {
             self.origin = origin;
         }
         self.origin.part = part;
-        // To fetch some files of a version that was undone is not to ask for all of it again.
+        // To fetch some files of a version that was undone is not to ask for all of it again,
+        // unless only those are followed.
         let is_outside =
             |(path, it): (&PathBuf, &Arc<Entry>)| !it.is_directory() && !tree.covers(path, it);
         self.undone.take_if(|it| match *it == tree.root {
-            true => !self.entries.iter().any(is_outside),
+            true => is_followed || !self.entries.iter().any(is_outside),
             false => self.root != Some(tree.root),
         });
         self.leftovers
